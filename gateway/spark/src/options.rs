@@ -79,8 +79,11 @@ pub fn verdict(format: &str, direction: Direction, option: &str) -> Verdict {
     if is_for_files && !option.contains('.') {
         return Verdict::Unknown;
     }
-    // Frameworks pass their own keys to Delta Lake. A misspelt `replaceWhere` would overwrite the whole table.
-    if WITHOUT_FILES.contains(&format) || (DELTA.contains(&format) && !option.contains('.') && !is_misspelt(option)) {
+    // Frameworks pass their own keys to Delta Lake. A misspelt `replaceWhere` would overwrite the whole table, and
+    // the options of Iceberg have hyphens.
+    if WITHOUT_FILES.contains(&format)
+        || (DELTA.contains(&format) && !option.contains(['.', '-']) && !is_misspelt(option))
+    {
         return Verdict::Unknown;
     }
     Verdict::Refused("check its spelling, or leave it out")

@@ -53,7 +53,9 @@ impl StreamRead {
     pub(crate) fn new(client: &Client, read: &ReadType, format: &str, plan_id: Option<i64>) -> Result<Self, Fault> {
         let source = match read {
             ReadType::NamedTable(named) => {
-                check_stream("delta", Direction::Read, &named.options)?;
+                check_stream("delta", Direction::Read, &named.options)?
+                    .into_iter()
+                    .for_each(|warning| client.warn(warning));
                 let (name, options) = (dotted(&named.unparsed_identifier), Options::new(&named.options));
                 return Ok(Self { description: name.clone(), kind: Kind::Table(name), options, plan_id });
             }

@@ -224,3 +224,9 @@ def test_an_option_of_a_framework_is_ignored_by_delta_unless_it_resembles_one_of
     with pytest.raises(PySparkException, match="spelling"):
         spark.range(1).write.option("replace_where", "id = 0").save("t", "delta", "overwrite")
     assert spark.read.option("my_note", "x").load("t", "delta").count() == 2
+
+
+def test_csv_has_no_zone_without_seconds_and_has_digits_of_other_scripts(spark, tmp_path):
+    (tmp_path / "a.csv").write_text("2026-03-01T08:05Z,１２\n")
+    assert spark.read.csv("a.csv", "t timestamp, n int").collect() == [(None, 12)]
+    assert spark.read.csv("a.csv", inferSchema=True).collect() == [("2026-03-01T08:05Z", 12)]

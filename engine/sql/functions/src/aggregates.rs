@@ -23,6 +23,7 @@ mod extreme;
 mod fixed_states;
 mod frequent;
 mod histogram;
+mod hyper_log_log;
 mod joined;
 mod moments;
 mod pair_sums;
@@ -59,6 +60,7 @@ pub(super) fn all() -> Vec<Arc<AggregateUDF>> {
         collected("collect_set", spark::collect_set),
         count_if::count_if(),
         total::approx_count_distinct(),
+        hyper_log_log::count_hashes(),
         extreme::by_key("max_by", std::cmp::Ordering::Greater),
         extreme::by_key("min_by", std::cmp::Ordering::Less),
         frequent::mode("mode", std::cmp::Ordering::Less),

@@ -48,6 +48,7 @@ pub fn options_with_policy() -> Arc<ScalarUDF> {
 /// For an option that is not among the words of `known`: it would change nothing.
 pub(super) fn call_options(call: &Call<'_>, index: usize, known: &str) -> Result<Options> {
     let mut options = if index < call.len() { parse_options(&call.array(index)?, known)? } else { Options::default() };
+    options.set(Options::OF_CALL, "true");
     match options.get("timeZone") {
         Some(name) => _ = Zone::named(name)?,
         None => options.set("timeZone", &call.zone()?.to_string()),

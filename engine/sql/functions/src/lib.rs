@@ -40,7 +40,6 @@ mod exponentials;
 mod formats;
 mod function;
 mod hashes;
-mod hyper_log_log;
 pub mod interval_units;
 mod intervals;
 mod items;
@@ -105,7 +104,6 @@ pub use self::conditions::common_type;
 pub use self::converted::{convert_constant, is_converted, with_field_names};
 pub use self::ddl::{arrow_type, read as read_type, write as write_type};
 pub use self::formats::options_with_policy;
-pub use self::hyper_log_log::hll_precision;
 pub use self::json::write::json_lines;
 pub use self::lambdas::with_map_sides;
 pub use self::padding::fit_blanks;
@@ -188,7 +186,6 @@ pub fn all() -> Functions {
         xpath::all(),
         xml::all(),
         vec![options_with_policy()],
-        hyper_log_log::all(),
         variant::all(),
         vectors::all(),
     ];

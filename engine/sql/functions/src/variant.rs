@@ -9,7 +9,7 @@ use arrow::datatypes::{DataType, Field};
 use datafusion::common::{exec_datafusion_err, exec_err, plan_err};
 use datafusion::error::{DataFusionError, Result};
 use datafusion::logical_expr::{ReturnFieldArgs, ScalarUDF};
-use lake_engine_base::nested::{replace_types, replace_values};
+use lake_engine_base::nested::{contains_type, replace_types, replace_values};
 use lake_engine_base::sql_type::sql_type;
 pub use lake_engine_base::variant::variant_type;
 use lake_engine_base::variant::{from_json, printed};
@@ -168,23 +168,26 @@ fn gives_wanted(arguments: &ReturnFieldArgs<'_>) -> Result<DataType> {
 }
 
 fn takes_nested(types: &[DataType]) -> Result<Vec<DataType>> {
-    fn is_key(kind: &DataType) -> bool {
+    fn is_json(kind: &DataType) -> bool {
         kind.is_numeric() || kind.is_string() || matches!(kind, DataType::Boolean | DataType::Null)
     }
     fn is_value(kind: &DataType) -> bool {
         match kind {
             DataType::Struct(fields) => fields.iter().all(|field| is_value(field.data_type())),
             DataType::Map(entries, _) if let DataType::Struct(sides) = entries.data_type() => {
-                sides.first().is_some_and(|key| is_key(key.data_type()) || key.data_type().is_nested())
+                let is_no_name = |part: &DataType| !part.is_nested() && !is_json(part);
+                sides.first().is_some_and(|key| !contains_type(key.data_type(), &is_no_name))
                     && is_value(entries.data_type())
             }
             DataType::List(item) => is_value(item.data_type()),
-            plain => is_key(plain) || plain.is_binary() || matches!(plain, DataType::Date32 | DataType::Timestamp(..)),
+            plain => is_json(plain) || plain.is_binary() || matches!(plain, DataType::Date32 | DataType::Timestamp(..)),
         }
     }
     match types {
         [kind] if kind.is_nested() && is_value(kind) => Ok(types.to_vec()),
-        _ => plan_err!("it takes an array, a map or a struct without intervals and times of day; CAST these AS STRING"),
+        _ => plan_err!(
+            "it takes an array, a map or a struct without intervals, times of day, or dates and bytes as keys; CAST these AS STRING"
+        ),
     }
 }
 

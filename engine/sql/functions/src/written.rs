@@ -49,8 +49,7 @@ fn split_offset_seconds(text: &str) -> Option<(&str, i64)> {
     }
 }
 
-/// Whether a zone follows the hour or the minute, as in `2026-01-05T08:30Z`. Spark reads no such timestamp. Where it gives NULL,
-/// so do we; where it fails, the string is read.
+/// Whether a zone follows the hour or the minute, as in `2026-01-05T08:30Z`. Spark reads no such timestamp.
 pub fn has_zone_without_seconds(text: &str) -> bool {
     // Nearly all strings have their seconds here.
     if let Some([b':', _, _, b':']) = text.as_bytes().get(13..17)

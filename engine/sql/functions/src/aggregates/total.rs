@@ -51,7 +51,7 @@ pub fn try_average() -> Arc<AggregateUDF> {
     total("spark_try_avg", &["try_avg"], Measure::Average, OnError::Null)
 }
 
-/// Its accuracy cannot be chosen: it is better than what Spark has unless it is asked.
+/// That of jobs and streams, with a fixed deviation. Other queries get Spark's estimate, from `hyper_log_log.rs`.
 pub(super) fn approx_count_distinct() -> Arc<AggregateUDF> {
     total("spark_approx_count_distinct", &["approx_count_distinct"], Measure::Distinct, OnError::Fail)
 }

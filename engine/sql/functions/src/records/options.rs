@@ -30,6 +30,9 @@ impl Options {
     /// The options whose patterns follow the parser policy.
     pub(crate) const PATTERNS: [&str; 2] = ["dateformat", "timestampformat"];
 
+    /// Set for functions such as `from_json`. Jobs call them too, and their tables rely on a zone being read without seconds.
+    pub(crate) const OF_CALL: &str = "lake.call";
+
     /// Gives an option this value.
     pub fn set(&mut self, name: &str, value: &str) {
         self.values.insert(name.to_lowercase(), value.to_owned());

@@ -20,6 +20,7 @@ pub struct TimeParser {
     date: Option<Pattern>,
     timestamp: Option<Pattern>,
     timestamp_ntz: Option<Pattern>,
+    is_of_call: bool,
 }
 
 impl TimeParser {
@@ -31,6 +32,7 @@ impl TimeParser {
             date: options.get("dateFormat").map(Pattern::new).transpose()?,
             timestamp: options.get("timestampFormat").map(Pattern::new).transpose()?,
             timestamp_ntz: options.get("timestampNTZFormat").map(Pattern::new).transpose()?,
+            is_of_call: options.get(Options::OF_CALL).is_some(),
         })
     }
 
@@ -57,7 +59,8 @@ impl TimeParser {
     /// Microseconds since the epoch.
     pub fn timestamp(&self, text: &str) -> Option<i64> {
         let Some(pattern) = &self.timestamp else {
-            return written::instant(text, &self.zone).filter(|_| !written::has_zone_without_seconds(text));
+            return written::instant(text, &self.zone)
+                .filter(|_| self.is_of_call || !written::has_zone_without_seconds(text));
         };
         let (local, zone) = pattern.read(text)?;
         Some(zone.unwrap_or(self.zone).instant(local))

@@ -8,6 +8,7 @@ use lake_engine_base::zone::{MICROS_PER_SECOND, Zone};
 
 use super::variant_type;
 use crate::csv::double;
+use crate::legacy_casts::numerals;
 use crate::records::json::tape::{Kind, Value};
 use crate::records::json::variant::{decimal_digits, json};
 
@@ -79,9 +80,9 @@ fn typed(scalar: &TypedScalar, value: Value<'_>, kind: &DataType, zone: &Zone) -
 }
 
 fn timestamp_from_seconds(seconds: &str) -> Option<String> {
-    let micros = match seconds.parse::<i64>() {
-        Ok(whole) => whole.checked_mul(MICROS_PER_SECOND)?,
-        Err(_) => whole_part(double(seconds)? * 1e6)?,
+    let micros = match decimal_digits(seconds) {
+        Some(_) => i64::try_from(numerals::decimal(seconds, 38, 18)? / 10_i128.pow(12)).ok()?,
+        None => whole_part(double(seconds)? * 1e6)?,
     };
     Some(quoted(&format!("{}Z", local_time(micros)?)))
 }

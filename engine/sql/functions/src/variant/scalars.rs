@@ -1,10 +1,13 @@
 //! Columns of the types that JSON lacks, as variants. Pure.
 
-use arrow::array::{ArrayRef, AsArray, StringArray};
+use std::sync::Arc;
+
+use arrow::array::{Array, ArrayRef, AsArray, MapArray, StringArray, StructArray};
 use arrow::compute::cast;
-use arrow::datatypes::{DataType, Date32Type, Float32Type, Float64Type, TimeUnit, TimestampMicrosecondType};
+use arrow::datatypes::{DataType, Date32Type, Field, Float32Type, Float64Type, TimeUnit, TimestampMicrosecondType};
 use datafusion::common::exec_err;
 use datafusion::error::Result;
+use lake_engine_base::nested::replace_values;
 use lake_engine_base::variant::{TypedScalar, from_json, write_double};
 
 /// `None` for values that JSON has.
@@ -24,9 +27,21 @@ pub(super) fn to_variants(values: &ArrayRef) -> Result<Option<ArrayRef>> {
             let values = cast(values, &DataType::BinaryView)?;
             write_each(values.as_binary_view(), |bytes| typed(TypedScalar::Binary(bytes.to_vec())))
         }
+        DataType::Map(field, _) => return with_variant_values(values.as_map(), field).map(Some),
         _ => return Ok(None),
     };
     Ok(Some(from_json(texts?)?))
+}
+
+/// The keys stay as they are, because they become names.
+fn with_variant_values(maps: &MapArray, field: &Field) -> Result<ArrayRef> {
+    let sides = [("key", maps.keys().clone(), false), ("value", replace_values(maps.values(), &to_variants)?, true)];
+    let side = |(name, side, is_nullable): (&str, ArrayRef, bool)| {
+        (Arc::new(Field::new(name, side.data_type().clone(), is_nullable)), side)
+    };
+    let entries = StructArray::from(Vec::from(sides.map(side)));
+    let field = Arc::new(field.clone().with_data_type(entries.data_type().clone()));
+    Ok(Arc::new(MapArray::try_new(field, maps.offsets().clone(), entries, maps.nulls().cloned(), false)?))
 }
 
 fn write_each<T>(

@@ -110,11 +110,13 @@ impl Resolver<'_> {
             }
             // Checkpoints of streams hold DataFusion's sketch, so they and jobs keep its estimate, with a deviation of 0.008.
             ("approx_count_distinct", [value] | [value, _])
-                if !self.dialect.is_lenient && is_hashed_as_in_spark(&self.data_type(value)?) =>
+                if !self.dialect.is_lenient
+                    && !self.is_collated(value)?
+                    && is_hashed_as_in_spark(&self.data_type(value)?) =>
             {
                 return self.spark_distinct_estimate(at, value, arguments.get(1), clauses);
             }
-            // Of values that are there as often, `mode` gives the least one anyway.
+            // Of values that are there as often, `mode` gives the least one anyway. DataFusion's sketch has one accuracy.
             ("mode" | "approx_count_distinct", [_, option]) => {
                 self.constant_argument(at, &format!("the second argument of {name}"), option)?;
                 arguments.pop();

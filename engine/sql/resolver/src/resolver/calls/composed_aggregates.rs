@@ -5,7 +5,6 @@ use datafusion::common::ScalarValue;
 use datafusion::common::metadata::FieldMetadata;
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, cast, lit, when};
-use lake_engine_functions::hll_precision;
 use lake_syntax::{self as ast, NodeId};
 
 use super::aggregates::Clauses;
@@ -103,14 +102,11 @@ impl Resolver<'_> {
             Some(Ok(ScalarValue::Float64(Some(deviation)))) => deviation,
             _ => DEFAULT_DEVIATION,
         };
-        let precision = lit(i32::from(hll_precision(deviation)));
         let hash = self.function(at, "xxhash64", vec![value.clone()])?;
-        let entry = self.scalar_call(at, "hll_entry", vec![hash, precision.clone()])?;
+        let hash = when(value.clone().is_not_null(), hash).end()?;
         clauses.is_distinct = false;
         clauses.order_by.clear();
-        let entry = when(value.clone().is_not_null(), entry).end()?;
-        let entries = self.aggregate_udf_call(at, "collect_set", vec![entry], clauses)?;
-        self.scalar_call(at, "hll_estimate", vec![entries, precision])
+        self.aggregate_udf_call(at, "hll_count", vec![hash, lit(deviation)], clauses)
     }
 
     /// The aggregates of distinct values keep no order.

@@ -33,7 +33,7 @@ const INTERNAL: &str = "add_interval array_sort_by arrays_zip_named cast_interva
     collation_key comparison_key converted decode_charset decode_charset_lossy divide_interval drop_field \
     encode_charset encode_charset_lossy \
     explicit_collation fields_by_name fields_by_position file_row_index filter_numbered fit_blanks floor_to \
-    from_ticks get_fields get_item get_json_objects hll_entry hll_estimate \
+    from_ticks get_fields get_item get_json_objects hll_count \
     implicit_collation in_days input_file_metadata interval_part \
     items_by_keys lake_ml_aggregate lake_ml_array lake_ml_number lake_ml_vector lake_row_id like_pattern mode_from_above \
     multiply_interval monotonic_local_time options_with_policy pandas_ewm pandas_kurt pandas_mode pandas_null_index \

@@ -18,7 +18,7 @@ type Names = LazyLock<HashSet<&'static str>>;
 static NEVER_NULL: Names = LazyLock::new(|| {
     names(
         "approx_count_distinct approx_distinct count count_if cume_dist current_catalog current_database current_date \
-         current_schema current_timestamp current_timezone current_user dense_rank e hash hll_estimate input_file_name isnan \
+         current_schema current_timestamp current_timezone current_user dense_rank e hash hll_count input_file_name isnan \
          localtimestamp now ntile percent_rank pi rand randn random rank regr_count row_number schema_of_csv schema_of_json typeof uuid xxhash64 \
          rand_by_seed randn_by_seed uuid_by_seed",
     )
