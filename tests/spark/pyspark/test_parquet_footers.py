@@ -13,7 +13,7 @@ NAMES = ["a", "b", "é"]
 FAULTS = {
     "the file has 0 rows, and its row group 3": (rb"\x16\x06\x19\x1c", b"\x16\x00\x19\x1c"),
     "the dictionary has the offset 0, and is the first data page": (rb"\x26[\x00-\x7f]\x26\x08\x1c", b"\x26\x08\x26\x00\x1c"),
-    "bounds are in the deprecated fields, by signed bytes": (rb"\x36\x00\x28\x02\xc3\xa9\x18\x01a\x11\x11\x00", b"\x18\x01b\x18\x02\xc3\xa9\x00"),
+    "bounds are in the deprecated fields, by signed bytes": (rb"\x36\x00\x28\x02\xc3\xa9\x18\x01a(\x11\x11)?\x00", b"\x18\x01b\x18\x02\xc3\xa9\x00"),
 }
 
 
