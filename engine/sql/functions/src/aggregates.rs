@@ -27,7 +27,6 @@ mod hyper_log_log;
 mod joined;
 mod moments;
 mod pair_sums;
-mod pandas;
 mod percentile;
 mod product;
 mod sketched;
@@ -65,7 +64,6 @@ pub(super) fn all() -> Vec<Arc<AggregateUDF>> {
         extreme::by_key("min_by", std::cmp::Ordering::Less),
         frequent::mode("mode", std::cmp::Ordering::Less),
         frequent::mode("mode_from_above", std::cmp::Ordering::Greater),
-        frequent::all_modes(),
         top::approx_top_k(),
         joined::listagg(),
         correlation::correlation(),
@@ -87,13 +85,7 @@ pub(super) fn all() -> Vec<Arc<AggregateUDF>> {
         total::try_sum(),
         total::try_average(),
     ];
-    functions
-        .into_iter()
-        .chain(bitmaps::all())
-        .chain(pandas::all())
-        .chain(sketched::all())
-        .chain(vectors::all())
-        .collect()
+    functions.into_iter().chain(bitmaps::all()).chain(sketched::all()).chain(vectors::all()).collect()
 }
 
 /// An array of all values but NULL; without any it is empty.

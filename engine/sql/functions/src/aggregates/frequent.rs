@@ -17,50 +17,32 @@ use lake_kernels::group_lists::{flatten, lists, selection, singletons};
 use lake_kernels::value_counts::{GroupedCounts, ValueCounts};
 
 use super::aggregate::{Aggregate, list};
-use super::pandas::is_true;
 use crate::arguments::{Kind, takes};
 
 /// `tie` is how the result compares with other values that are there as often.
 pub(super) fn mode(name: &str, tie: Ordering) -> Arc<AggregateUDF> {
-    let start = move |arguments: AccumulatorArgs<'_>| -> Result<Box<dyn Accumulator>> {
-        let kind = arguments.return_type().clone();
-        Ok(Box::new(Mode { counts: HashMap::new(), kind, tie: Some(tie), skips_nulls: true }))
+    let first = |types: &[DataType]| types.first().cloned().unwrap_or(DataType::Null);
+    let state = move |types: &[DataType]| {
+        vec![DataType::new_list(first(types), true), DataType::new_list(DataType::Int64, true)]
     };
-    Aggregate::new(name, takes(1, &[Kind::Any]), |types| Ok(first(types)), state, start)
+    let start = move |arguments: AccumulatorArgs<'_>| -> Result<Box<dyn Accumulator>> {
+        Ok(Box::new(Mode { counts: HashMap::new(), kind: arguments.return_type().clone(), tie }))
+    };
+    Aggregate::new(name, takes(1, &[Kind::Any]), move |types| Ok(first(types)), state, start)
         .with_groups(move |arguments| Modes::try_new(arguments.return_type(), tie))
         .build()
-}
-
-/// `mode()` of the pandas API: an array of all values that are there most often. The second argument says whether NULL is skipped.
-pub(super) fn all_modes() -> Arc<AggregateUDF> {
-    let start = |arguments: AccumulatorArgs<'_>| -> Result<Box<dyn Accumulator>> {
-        let kind = arguments.expr_fields.first().map_or(DataType::Null, |field| field.data_type().clone());
-        Ok(Box::new(Mode { counts: HashMap::new(), kind, tie: None, skips_nulls: is_true(&arguments, 1) }))
-    };
-    let array = |types: &[DataType]| Ok(DataType::new_list(first(types), true));
-    Aggregate::new("pandas_mode", takes(2, &[Kind::Any, Kind::Flag]), array, state, start).build()
-}
-
-fn first(types: &[DataType]) -> DataType {
-    types.first().cloned().unwrap_or(DataType::Null)
-}
-
-fn state(types: &[DataType]) -> Vec<DataType> {
-    vec![DataType::new_list(first(types), true), DataType::new_list(DataType::Int64, true)]
 }
 
 #[derive(Debug)]
 struct Mode {
     counts: HashMap<ScalarValue, i64>,
     kind: DataType,
-    /// `None` for an array of all that tie.
-    tie: Option<Ordering>,
-    skips_nulls: bool,
+    tie: Ordering,
 }
 
 impl Mode {
     fn add(&mut self, value: ScalarValue, count: i64) {
-        if !(value.is_null() && self.skips_nulls) {
+        if !value.is_null() {
             *self.counts.entry(value).or_default() += count;
         }
     }
@@ -68,7 +50,7 @@ impl Mode {
 
 impl Accumulator for Mode {
     fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
-        let [values, ..] = values else { return internal_err!("it takes a value") };
+        let [values] = values else { return internal_err!("it takes one value") };
         for row in 0..values.len() {
             self.add(ScalarValue::try_from_array(values, row)?.compacted(), 1);
         }
@@ -92,15 +74,8 @@ impl Accumulator for Mode {
     }
 
     fn evaluate(&mut self) -> Result<ScalarValue> {
-        if self.tie.is_none() {
-            let most = self.counts.values().max();
-            let modes = self.counts.iter().filter(|(_, count)| Some(*count) == most).map(|(value, _)| value.clone());
-            let mut modes: Vec<ScalarValue> = modes.collect();
-            modes.sort_by(|one, other| one.partial_cmp(other).unwrap_or(Ordering::Equal));
-            return Ok(list(modes, &self.kind));
-        }
         let most = self.counts.iter().reduce(|most, other| {
-            let is_before = other.0.partial_cmp(most.0) == self.tie;
+            let is_before = other.0.partial_cmp(most.0) == Some(self.tie);
             if other.1 > most.1 || (other.1 == most.1 && is_before) { other } else { most }
         });
         most.map_or_else(|| ScalarValue::try_new_null(&self.kind), |(value, _)| Ok(value.clone()))
