@@ -13,7 +13,7 @@ import grpc
 from google.protobuf.unknown_fields import UnknownFieldSet
 from google.protobuf.wrappers_pb2 import BytesValue
 from pyspark.sql import Observation
-from pyspark.sql.connect import expressions, plan, proto
+from pyspark.sql.connect import expressions, functions, plan, proto
 from pyspark.sql.connect.catalog import Catalog
 from pyspark.sql.connect.client import SparkConnectClient
 from pyspark.sql.connect.column import Column
@@ -36,9 +36,11 @@ NUMPY_COUNT, NUMPY_CATALOG_ANSWER, LITERAL_ITEM = DataFrame.count, vars(Catalog)
 INITIALIZE_COLUMN = Column.__init__
 INITIALIZE_FRAME: Any = DataFrame.__init__
 MICROSECOND_PANDAS: Any = SparkConnectClient.to_pandas
+INVOKE: Any = vars(functions).get("_invoke_function_over_columns")
 
 
 def install() -> None:
+    publish(functions.__name__, _invoke_function_over_columns=invoke)
     members: list[tuple[type, str, Any]] = [
         (DataFrame, "localCheckpoint", checkpoint),
         (DataFrame, "checkpoint", checkpoint),
@@ -190,3 +192,8 @@ def note_observed(client: Any, metrics: Any) -> Any:
 def observed_values(observation: Any) -> dict[str, Any]:
     assert hasattr(observation, "_keys"), "call DataFrame.observe"
     return dict(zip(observation._keys, observation._values))
+
+
+def invoke(name: str, *columns: Any) -> Any:
+    """`interpolate()` of the pandas API has a function of its own for this, which Spark 4 dropped."""
+    return INVOKE("last", *columns, functions.lit(True)) if name == "last_non_null" else INVOKE(name, *columns)

@@ -37,7 +37,7 @@ use crate::security_barrier::SecurityBarrierExec;
 use crate::subplan_exec::SubplanExec;
 
 /// Version of the bytes; checked when a worker registers and when a driver submits a query.
-pub const VERSION: u32 = 24;
+pub const VERSION: u32 = 25;
 
 const MAGIC: &[u8; 4] = b"LAKE";
 

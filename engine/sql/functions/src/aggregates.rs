@@ -64,6 +64,7 @@ pub(super) fn all() -> Vec<Arc<AggregateUDF>> {
         extreme::by_key("min_by", std::cmp::Ordering::Less),
         frequent::mode("mode", std::cmp::Ordering::Less),
         frequent::mode("mode_from_above", std::cmp::Ordering::Greater),
+        frequent::all_modes(),
         top::approx_top_k(),
         joined::listagg(),
         correlation::correlation(),
@@ -82,6 +83,7 @@ pub(super) fn all() -> Vec<Arc<AggregateUDF>> {
         percentile::median(),
         percentile::approximate("percentile_approx approx_percentile"),
         product::product(),
+        product::integer_product(),
         total::try_sum(),
         total::try_average(),
     ];

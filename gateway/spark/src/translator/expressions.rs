@@ -279,6 +279,10 @@ impl Translator<'_> {
                 call.arguments.pop();
                 Expr::Call(call)
             }
+            ("ewm", _, [_, _, _]) | ("null_index", _, [_]) if self.client.function_to_link(&call).is_none() => {
+                call.name.insert_str(0, "pandas_");
+                Expr::Call(call)
+            }
             ("collect_top_k", _, &[value, count, is_ascending]) => {
                 let values = self.call("collect_list", vec![value]);
                 let (sorted, first) =

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, BooleanArray, Int64Array, UInt64Array};
+use arrow::buffer::{NullBuffer, OffsetBuffer};
 use arrow::compute::take;
 use arrow::datatypes::{ArrowNativeType, DataType};
 use arrow::row::{RowConverter, SortField};
@@ -16,41 +17,92 @@ use datafusion::logical_expr::{Accumulator, AggregateUDF, EmitTo, GroupsAccumula
 use lake_kernels::group_lists::{flatten, lists, selection, singletons};
 use lake_kernels::value_counts::{GroupedCounts, ValueCounts};
 
-use super::aggregate::{Aggregate, list};
+use super::aggregate::{Aggregate, constant, list};
 use crate::arguments::{Kind, takes};
 
 /// `tie` is how the result compares with other values that are there as often.
 pub(super) fn mode(name: &str, tie: Ordering) -> Arc<AggregateUDF> {
-    let first = |types: &[DataType]| types.first().cloned().unwrap_or(DataType::Null);
-    let state = move |types: &[DataType]| {
-        vec![DataType::new_list(first(types), true), DataType::new_list(DataType::Int64, true)]
+    Aggregate::new(
+        name,
+        takes(1, &[Kind::Any]),
+        |types| Ok(first(types)),
+        state,
+        move |arguments| Ok(Mode::start(&arguments, Choice::One(tie))),
+    )
+    .with_groups(move |arguments| Modes::try_new(&arguments, Choice::One(tie)))
+    .build()
+}
+
+/// `mode()` of the pandas API. Its second argument says whether NULL is skipped.
+pub(super) fn all_modes() -> Arc<AggregateUDF> {
+    let choice = |arguments: &AccumulatorArgs<'_>| Choice::All {
+        counts_nulls: constant(arguments, 1) == Some(&ScalarValue::Boolean(Some(false))),
     };
-    let start = move |arguments: AccumulatorArgs<'_>| -> Result<Box<dyn Accumulator>> {
-        Ok(Box::new(Mode { counts: HashMap::new(), kind: arguments.return_type().clone(), tie }))
-    };
-    Aggregate::new(name, takes(1, &[Kind::Any]), move |types| Ok(first(types)), state, start)
-        .with_groups(move |arguments| Modes::try_new(arguments.return_type(), tie))
-        .build()
+    let array = |types: &[DataType]| Ok(DataType::new_list(first(types), true));
+    Aggregate::new("pandas_mode", takes(2, &[Kind::Any, Kind::Flag]), array, state, move |arguments| {
+        Ok(Mode::start(&arguments, choice(&arguments)))
+    })
+    .with_groups(move |arguments| Modes::try_new(&arguments, choice(&arguments)))
+    .build()
+}
+
+/// Which of the most frequent values make the result.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Choice {
+    /// The one that compares so with the others.
+    One(Ordering),
+    /// A sorted array.
+    All { counts_nulls: bool },
+}
+
+impl Choice {
+    const fn counts_nulls(self) -> bool {
+        matches!(self, Self::All { counts_nulls: true })
+    }
+}
+
+fn first(types: &[DataType]) -> DataType {
+    types.first().cloned().unwrap_or(DataType::Null)
+}
+
+fn state(types: &[DataType]) -> Vec<DataType> {
+    vec![DataType::new_list(first(types), true), DataType::new_list(DataType::Int64, true)]
+}
+
+fn value_type(arguments: &AccumulatorArgs<'_>) -> DataType {
+    arguments.expr_fields.first().map_or(DataType::Null, |field| field.data_type().clone())
 }
 
 #[derive(Debug)]
 struct Mode {
     counts: HashMap<ScalarValue, i64>,
     kind: DataType,
-    tie: Ordering,
+    choice: Choice,
 }
 
 impl Mode {
+    fn start(arguments: &AccumulatorArgs<'_>, choice: Choice) -> Box<dyn Accumulator> {
+        Box::new(Self { counts: HashMap::new(), kind: value_type(arguments), choice })
+    }
+
     fn add(&mut self, value: ScalarValue, count: i64) {
-        if !value.is_null() {
+        if !value.is_null() || self.choice.counts_nulls() {
             *self.counts.entry(value).or_default() += count;
         }
+    }
+
+    fn all(&self) -> ScalarValue {
+        let most = self.counts.values().max();
+        let modes = self.counts.iter().filter(|(_, count)| Some(*count) == most).map(|(value, _)| value.clone());
+        let mut modes: Vec<ScalarValue> = modes.collect();
+        modes.sort_by(|one, other| one.partial_cmp(other).unwrap_or(Ordering::Equal));
+        list(modes, &self.kind)
     }
 }
 
 impl Accumulator for Mode {
     fn update_batch(&mut self, values: &[ArrayRef]) -> Result<()> {
-        let [values] = values else { return internal_err!("it takes one value") };
+        let [values, ..] = values else { return internal_err!("it takes a value") };
         for row in 0..values.len() {
             self.add(ScalarValue::try_from_array(values, row)?.compacted(), 1);
         }
@@ -74,8 +126,9 @@ impl Accumulator for Mode {
     }
 
     fn evaluate(&mut self) -> Result<ScalarValue> {
+        let Choice::One(tie) = self.choice else { return Ok(self.all()) };
         let most = self.counts.iter().reduce(|most, other| {
-            let is_before = other.0.partial_cmp(most.0) == Some(self.tie);
+            let is_before = other.0.partial_cmp(most.0) == Some(tie);
             if other.1 > most.1 || (other.1 == most.1 && is_before) { other } else { most }
         });
         most.map_or_else(|| ScalarValue::try_new_null(&self.kind), |(value, _)| Ok(value.clone()))
@@ -91,17 +144,18 @@ struct Modes {
     converter: RowConverter,
     counts: ValueCounts,
     groups: usize,
-    tie: Ordering,
+    choice: Choice,
 }
 
 impl Modes {
     /// `None` for types that the row format orders in another way, or does not give back.
-    fn try_new(kind: &DataType, tie: Ordering) -> Result<Option<Box<dyn GroupsAccumulator>>> {
+    fn try_new(arguments: &AccumulatorArgs<'_>, choice: Choice) -> Result<Option<Box<dyn GroupsAccumulator>>> {
+        let kind = value_type(arguments);
         if kind.is_nested() || matches!(kind, DataType::Null | DataType::Dictionary(..)) {
             return Ok(None);
         }
-        let converter = RowConverter::new(vec![SortField::new(kind.clone())])?;
-        Ok(Some(Box::new(Self { converter, counts: ValueCounts::default(), groups: 0, tie })))
+        let converter = RowConverter::new(vec![SortField::new(kind)])?;
+        Ok(Some(Box::new(Self { converter, counts: ValueCounts::default(), groups: 0, choice })))
     }
 
     fn take(&mut self, emitted: EmitTo) -> Result<GroupedCounts> {
@@ -110,6 +164,23 @@ impl Modes {
         self.counts.remove_first(count)?;
         self.groups -= count;
         Ok(grouped)
+    }
+
+    fn selection(&self, values: &ArrayRef, filter: Option<&BooleanArray>) -> Option<NullBuffer> {
+        selection(filter, Some(values).filter(|_| !self.choice.counts_nulls()))
+    }
+
+    fn all(&self, GroupedCounts { offsets, values, counts }: &GroupedCounts) -> Result<ArrayRef> {
+        let (mut modes, mut lengths) = (Vec::new(), Vec::with_capacity(offsets.len()));
+        for group in offsets.windows(2) {
+            let places = group[0].as_usize()..group[1].as_usize();
+            let most = counts[places.clone()].iter().max();
+            let start = modes.len();
+            modes.extend(places.filter(|at| counts.get(*at) == most).map(|at| values.value(at)));
+            modes[start..].sort_unstable();
+            lengths.push(modes.len() - start);
+        }
+        Ok(Arc::new(lists(OffsetBuffer::from_lengths(lengths), self.decode(modes.into_iter())?)?))
     }
 
     fn decode<'a>(&self, rows: impl Iterator<Item = &'a [u8]>) -> Result<ArrayRef> {
@@ -132,8 +203,9 @@ impl GroupsAccumulator for Modes {
         count: usize,
     ) -> Result<()> {
         self.groups = count;
-        let (rows, selected) = (self.converter.convert_columns(values)?, selection(filter, values.first()));
-        self.counts.add_rows(&rows, groups, selected.as_ref(), None)?;
+        let [values, ..] = values else { return internal_err!("it takes a value") };
+        let rows = self.converter.convert_columns(std::slice::from_ref(values))?;
+        self.counts.add_rows(&rows, groups, self.selection(values, filter).as_ref(), None)?;
         Ok(())
     }
 
@@ -154,17 +226,19 @@ impl GroupsAccumulator for Modes {
     }
 
     fn convert_to_state(&self, values: &[ArrayRef], filter: Option<&BooleanArray>) -> Result<Vec<ArrayRef>> {
-        let [values] = values else { return internal_err!("it takes one value") };
-        let selected = selection(filter, Some(values));
+        let [values, ..] = values else { return internal_err!("it takes a value") };
+        let selected = self.selection(values, filter);
         let ones: ArrayRef = Arc::new(Int64Array::from_value(1, values.len()));
         Ok(vec![Arc::new(singletons(values, selected.as_ref())?), Arc::new(singletons(&ones, selected.as_ref())?)])
     }
 
     fn evaluate(&mut self, emitted: EmitTo) -> Result<ArrayRef> {
-        let GroupedCounts { offsets, values, counts } = self.take(emitted)?;
+        let grouped = self.take(emitted)?;
+        let Choice::One(tie) = self.choice else { return self.all(&grouped) };
+        let GroupedCounts { offsets, values, counts } = grouped;
         let better = |most: usize, other: usize| match counts[other].cmp(&counts[most]) {
             Ordering::Greater => other,
-            Ordering::Equal if values.value(other).cmp(values.value(most)) == self.tie => other,
+            Ordering::Equal if values.value(other).cmp(values.value(most)) == tie => other,
             _ => most,
         };
         let (mut modes, mut places) = (Vec::new(), Vec::with_capacity(offsets.len()));

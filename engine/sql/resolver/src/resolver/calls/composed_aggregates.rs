@@ -66,6 +66,15 @@ impl Resolver<'_> {
                 let delimiter = self.function(at, "nvl", vec![delimiter.clone(), lit("")])?;
                 when(has_values, self.scalar_call(at, "array_join", vec![sorted, delimiter])?).end()
             }
+            // `prod()` of the pandas API. The flag says whether NULL is skipped.
+            ("pandas_product", [factor, skips_nulls]) => {
+                let product = match self.data_type(factor)?.is_integer() {
+                    true => aggregate(self, name, vec![factor.clone()])?,
+                    false => aggregate(self, "product", vec![factor.clone()])?,
+                };
+                let nulls = aggregate(self, "count_if", vec![factor.clone().is_null()])?;
+                when(skips_nulls.clone().or(nulls.eq(lit(0_i64))), product).end()
+            }
             ("regr_count", _) => Ok(cast(aggregate(self, name, arguments.to_vec())?, DataType::Int64)),
             // The tables of jobs have a double also for decimals.
             ("regr_avgx", [other, value]) | ("regr_avgy", [value, other])

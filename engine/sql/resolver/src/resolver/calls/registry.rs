@@ -36,7 +36,8 @@ const INTERNAL: &str = "add_interval array_sort_by arrays_zip_named cast_interva
     from_ticks get_fields get_item get_json_objects hll_count \
     implicit_collation in_days input_file_metadata interval_part \
     items_by_keys lake_ml_aggregate lake_ml_array lake_ml_number lake_ml_vector lake_row_id like_pattern mode_from_above \
-    multiply_interval monotonic_local_time options_with_policy pandas_kurt pandas_skew parse_url_leniently \
+    multiply_interval monotonic_local_time options_with_policy pandas_ewm pandas_kurt pandas_mode pandas_null_index \
+    pandas_product pandas_skew parse_url_leniently \
     percentile_cont_from_above percentile_disc_from_above poisson_by_seed rand_by_seed \
     randn_by_seed randstr_by_seed regexp_groups shuffle_by_seed split_entries strict_timestamp_string \
     time_floor timestamp_at timestamp_ntz_at \
