@@ -5,15 +5,13 @@
 
 mod footer;
 
-use std::sync::Arc;
-
-use arrow::array::{Array, ArrayRef, AsArray, RecordBatch, make_array};
-use arrow::datatypes::{DataType, Float32Type, Float64Type};
+use arrow::array::RecordBatch;
 use datafusion::parquet::column::writer::ColumnCloseResult;
 use datafusion::parquet::errors::Result;
 use datafusion::parquet::file::metadata::KeyValue;
 use datafusion::parquet::file::properties::WriterPropertiesBuilder;
 use datafusion::parquet::file::statistics::Statistics;
+use lake_kernels::nans::{canonical_nans, has_nan};
 
 pub use self::footer::correct_footer;
 use crate::nested::replace_in_batch;
@@ -28,24 +26,7 @@ pub fn mark_gregorian(properties: WriterPropertiesBuilder) -> WriterPropertiesBu
     properties.set_key_value_metadata(Some(vec![version]))
 }
 
-/// Whether the column may have NaN at any depth. Values under a NULL count too.
-pub fn has_nan(column: &dyn Array) -> bool {
-    // Without an early exit the loops are vectorized.
-    match column.data_type() {
-        DataType::Float32 => {
-            column.as_primitive::<Float32Type>().values().iter().fold(false, |found, value| found | value.is_nan())
-        }
-        DataType::Float64 => {
-            column.as_primitive::<Float64Type>().values().iter().fold(false, |found, value| found | value.is_nan())
-        }
-        kind if kind.is_nested() || matches!(kind, DataType::Dictionary(..) | DataType::RunEndEncoded(..)) => {
-            column.to_data().child_data().iter().any(|child| has_nan(make_array(child.clone()).as_ref()))
-        }
-        _ => false,
-    }
-}
-
-/// The rows with one NaN for all. Arrow compares bits, so to it the NaN that x86 computes is less than every number.
+/// The rows with [`canonical_nans`] at any depth.
 ///
 /// # Errors
 /// When a nested column cannot be built again.
@@ -54,14 +35,6 @@ pub fn with_canonical_nans(rows: RecordBatch) -> datafusion::error::Result<Recor
         return Ok(rows);
     }
     replace_in_batch(&rows, &|values| Ok(canonical_nans(values)))
-}
-
-fn canonical_nans(values: &ArrayRef) -> Option<ArrayRef> {
-    if let Some(floats) = values.as_primitive_opt::<Float32Type>() {
-        return Some(Arc::new(floats.unary::<_, Float32Type>(|value| if value.is_nan() { f32::NAN } else { value })));
-    }
-    let doubles = values.as_primitive_opt::<Float64Type>()?;
-    Some(Arc::new(doubles.unary::<_, Float64Type>(|value| if value.is_nan() { f64::NAN } else { value })))
 }
 
 /// Takes the bounds of a chunk of floats out of footer and page index, and returns them. Other chunks stay as they are.

@@ -47,12 +47,18 @@ def test_a_faulty_footer_loses_no_row_of_a_file_or_a_table(spark, tmp_path, faul
     check_rows(spark.read.load("t", "delta"), [*NAMES, "z"])
 
 
-def test_a_nan_with_its_sign_bit_is_the_largest_number(spark):
+@pytest.mark.parametrize("kind", ["parquet", "delta"])
+@pytest.mark.parametrize("options", [{}, {"use_dictionary": False}, {"use_dictionary": False, "use_byte_stream_split": True}])
+def test_a_nan_with_its_sign_bit_is_the_largest_number(spark, tmp_path, kind, options):
     [nan] = struct.unpack(">d", bytes.fromhex("fff8000000000000"))
     values = [nan, float("nan"), 7.0, 1.0]
     pathlib.Path("t").mkdir()
-    pyarrow.parquet.write_table(pyarrow.table({"d": values, "s": [{"d": value} for value in values]}), "t/a.parquet")
-    frame = spark.read.parquet("t")
-    assert [frame.where(f"{column} > 5").count() for column in ("d", "s.d")] == [3, 3]
+    columns = {"k": [1, 1, 1, 1], "d": values, "s": [{"d": value} for value in values], "l": [[value] for value in values]}
+    pyarrow.parquet.write_table(pyarrow.table(columns), "t/a.parquet", **options)
+    if kind == "delta":
+        spark.sql(f"CONVERT TO DELTA parquet.`{tmp_path}/t`")
+    frame = spark.read.load("t", kind)
+    assert [frame.where(f"{column} > 5").count() for column in ("d", "s.d", "l[0]")] == [3, 3, 3]
+    assert len(frame.where("k = 1 AND d > 5").collect()) == 3
     assert frame.orderBy("d").first().d == 1.0
     assert frame.select("d").distinct().count() == 3

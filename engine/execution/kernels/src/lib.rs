@@ -22,6 +22,7 @@ pub mod java_numbers;
 pub mod join_pairs;
 pub mod json;
 pub mod key_set;
+pub mod nans;
 pub mod numerals;
 pub mod page_decoder;
 pub mod pages;

@@ -21,6 +21,7 @@ use datafusion::physical_plan::filter::batch_filter;
 use datafusion::physical_plan::metrics::Count;
 use futures::{StreamExt, TryStreamExt, future, stream};
 use lake_engine_base::error::damage;
+use lake_engine_base::parquet_file::with_canonical_nans;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_optimizer::workarounds::lossy_casts;
 use lake_engine_optimizer::workarounds::old_dates::{Julian, OldDates};
@@ -245,6 +246,7 @@ impl Reader {
             }
         };
         let end = stream::once(measure).filter_map(|()| future::ready(None));
+        let rows = rows.map(|batch| batch.and_then(with_canonical_nans));
         let rows = rows.map_err(move |error| damaged(&location, error)).chain(end);
         let Some(exact) = self.exact.clone() else { return Ok(rows.boxed()) };
         let filter = move |batch: RecordBatch| {

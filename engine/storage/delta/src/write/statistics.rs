@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::{DataType, Fields, Schema};
-use lake_engine_base::parquet_file::has_nan;
 use lake_engine_base::variant::encoded_type;
 use lake_engine_base::{EngineError, Result};
+use lake_kernels::nans::has_nan;
 use serde_json::value::{RawValue, to_raw_value};
 
 use crate::log::stats::EXACT_DIGITS;

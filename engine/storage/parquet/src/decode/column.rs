@@ -11,6 +11,7 @@ use arrow::datatypes::DataType;
 use bytes::Bytes;
 use datafusion::error::{DataFusionError, Result};
 use lake_kernels::blocks::{Block, Marks};
+use lake_kernels::nans::canonical_nans;
 use lake_kernels::page_decoder::{FixedType, LevelDecoder, PageDecoder, PlainDecoder};
 use parquet::basic::Encoding;
 use parquet::column::page::{Page, PageReader};
@@ -108,7 +109,7 @@ impl ColumnDecoder {
                     _ => segments.push((within.clone(), Segment::Indices)),
                 }
             } else {
-                segments.push((within.clone(), Segment::Values(page.read_values(within.len())?)));
+                segments.push((within.clone(), Segment::Values(read_values(page, within.len())?)));
             }
             self.keep_levels(within, rows.len());
         }
@@ -180,7 +181,7 @@ impl ColumnDecoder {
     fn read_dictionary(&mut self) -> Result<()> {
         match self.pages.get_next_page()? {
             Some(Page::DictionaryPage { buf, num_values, .. }) if self.rows.end == 0 => {
-                self.dictionary = self.plain(None, buf, num_values as usize)?.read_values(num_values as usize)?;
+                self.dictionary = read_values(&mut self.plain(None, buf, num_values as usize)?, num_values as usize)?;
                 Ok(())
             }
             _ => Err(damaged("has a dictionary that is not its first page")),
@@ -240,6 +241,11 @@ impl ColumnDecoder {
         let count = rows - nulls.map_or(0, |nulls| nulls.null_count());
         Ok(PageDecoder::decoded(levels, byte_arrays::decode(values, count, &self.data_type)?))
     }
+}
+
+fn read_values(page: &mut PageDecoder, count: usize) -> Result<ArrayRef> {
+    let values = page.read_values(count)?;
+    Ok(canonical_nans(&values).unwrap_or(values))
 }
 
 fn join_segments(

@@ -2,7 +2,7 @@
 
 use arrow::array::RecordBatch;
 use arrow::datatypes::FieldRef;
-use lake_engine_base::parquet_file::has_nan;
+use lake_kernels::nans::has_nan;
 use parquet::arrow::arrow_writer::{ArrowColumnWriter, compute_leaves};
 use parquet::errors::{ParquetError, Result};
 
