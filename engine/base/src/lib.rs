@@ -17,6 +17,7 @@ pub mod config;
 pub mod curve;
 pub mod dialect;
 pub mod error;
+pub mod field_metadata;
 pub mod flow;
 pub mod java_version;
 pub mod key_filter;

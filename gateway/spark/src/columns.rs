@@ -6,6 +6,7 @@ use arrow::datatypes::{DataType, Field, FieldRef, Fields, Schema, SchemaRef, Tim
 use bytes::Bytes;
 pub(super) use lake_engine_base::batches::{plain, plain_columns};
 use lake_engine_base::dialect::COLLATION;
+use lake_engine_base::field_metadata::{self, Metadata, take_child, take_children};
 use lake_engine_base::ml_vector::{self, is_vector};
 use lake_engine_delta::COLUMN_METADATA;
 use lake_engine_sql::interval_units::{CALENDAR, DAY, Units, qualified_type, time_precision};
@@ -27,15 +28,23 @@ const COLLATIONS: &str = "__COLLATIONS";
 
 /// Columns as Spark's type of a row, in the bytes of its message.
 pub(super) fn of_row(columns: &Schema) -> Bytes {
-    encode(&SparkType { kind: Some(of_fields(columns.fields())) })
+    let packed = |field: &FieldRef| {
+        let json = field.metadata().get(COLUMN_METADATA);
+        json.and_then(|json| serde_json::from_str(json).ok())
+    };
+    encode(&SparkType { kind: Some(of_fields(columns.fields(), packed)) })
 }
 
-fn of_fields(fields: &Fields) -> Kind {
-    let field = |field: &FieldRef| kinds::StructField {
-        name: field.name().clone(),
-        data_type: Some(of_field(field)),
-        nullable: field.is_nullable(),
-        metadata: field.metadata().get(COLUMN_METADATA).cloned(),
+fn of_fields(fields: &Fields, mut packed: impl FnMut(&FieldRef) -> Option<Metadata>) -> Kind {
+    let field = |field: &FieldRef| {
+        let mut own = packed(field);
+        let children = own.as_mut().map(take_children).unwrap_or_default();
+        kinds::StructField {
+            name: field.name().clone(),
+            data_type: Some(of_annotated_field(field, children)),
+            nullable: field.is_nullable(),
+            metadata: own.map(|own| Value::Object(own).to_string()),
+        }
     };
     Kind::Struct(kinds::Struct { fields: fields.iter().map(field).collect(), ..kinds::Struct::default() })
 }
@@ -47,6 +56,11 @@ pub(super) fn of_value(kind: &DataType) -> Bytes {
 
 /// The same with the collation of a string, or the fields of an interval.
 pub(super) fn of_field(field: &Field) -> Bytes {
+    of_annotated_field(field, Metadata::new())
+}
+
+/// `children` is the metadata of the fields within it.
+fn of_annotated_field(field: &Field, mut children: Metadata) -> Bytes {
     let kind = field.data_type();
     let kind = match spark_type(field) {
         DataType::Boolean => Kind::Boolean(kinds::Boolean::default()),
@@ -77,7 +91,7 @@ pub(super) fn of_field(field: &Field) -> Bytes {
         DataType::Duration(_) | DataType::Interval(_) => of_interval(field),
         plain if plain == variant_type() => Kind::Variant(kinds::Variant::default()),
         DataType::List(item) => Kind::Array(kinds::Array {
-            element_type: Some(of_field(&element(field, &item))),
+            element_type: Some(of_annotated_field(&element(field, &item), children)),
             contains_null: item.is_nullable(),
             ..kinds::Array::default()
         }),
@@ -86,19 +100,18 @@ pub(super) fn of_field(field: &Field) -> Bytes {
             jvm_class: Some(VECTOR_CLASS.to_owned()),
             python_class: Some("pyspark.ml.linalg.VectorUDT".to_owned()),
             serialized_python_class: None,
-            sql_type: Some(encode(&SparkType { kind: Some(of_fields(&fields)) })),
+            sql_type: Some(encode(&SparkType { kind: Some(of_fields(&fields, |_| None)) })),
         }),
-        DataType::Struct(fields) => of_fields(&fields),
+        DataType::Struct(fields) => {
+            of_fields(&fields, |own| Some(take_child(&mut children, own.name())).filter(|own| !own.is_empty()))
+        }
         DataType::Map(entries, _) => match entries.data_type() {
-            DataType::Struct(pair) => {
-                let side = |at: usize| pair.get(at).map(|side| of_field(side));
-                Kind::Map(kinds::Map {
-                    key_type: side(0),
-                    value_type: side(1),
-                    value_contains_null: pair.get(1).is_some_and(|value| value.is_nullable()),
-                    ..kinds::Map::default()
-                })
-            }
+            DataType::Struct(pair) => Kind::Map(kinds::Map {
+                key_type: pair.first().map(|key| of_field(key)),
+                value_type: pair.get(1).map(|value| of_annotated_field(value, children)),
+                value_contains_null: pair.get(1).is_some_and(|value| value.is_nullable()),
+                ..kinds::Map::default()
+            }),
             _ => Kind::Null(kinds::Null::default()),
         },
         _ => Kind::Null(kinds::Null::default()),
@@ -182,7 +195,7 @@ pub(super) fn described_with_metadata(text: &str, zone: &str) -> Result<SchemaRe
             return Err(refusal());
         }
         let field = Arc::make_mut(field);
-        let mut entries = sent.get("metadata").and_then(Value::as_object).cloned().unwrap_or_default();
+        let mut entries = field_metadata::pack(sent, &|_| false);
         let collations = entries.remove(COLLATIONS).unwrap_or_default();
         for (path, name) in collations.as_object().into_iter().flatten() {
             let name = name.as_str().and_then(|name| name.rsplit('.').next());

@@ -31,6 +31,7 @@ use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use lake_engine_base::error::{damage, find_classed, words};
+use lake_engine_base::field_metadata;
 use lake_engine_base::parquet_file::{SPARK_SCHEMA, correct_footer, with_canonical_nans};
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_optimizer::workarounds::lossy_casts;
@@ -99,8 +100,8 @@ fn spark_fields(footer: &ParquetMetaData) -> Option<Vec<Value>> {
 }
 
 /// That of a field in Spark's JSON, unless it is empty.
-pub(super) fn spark_metadata(field: &Value) -> Option<&Value> {
-    field.get("metadata").filter(|metadata| metadata.as_object().is_some_and(|keys| !keys.is_empty()))
+pub(super) fn spark_metadata(field: &Value) -> Option<Value> {
+    Some(field_metadata::pack(field, &|_| false)).filter(|keys| !keys.is_empty()).map(Value::Object)
 }
 
 /// Whether a field or a type in Spark's JSON has variants at any depth.

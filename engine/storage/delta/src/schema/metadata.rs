@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, HashMap};
 use arrow::datatypes::{DataType, Field, Fields, Schema, SchemaRef};
 use delta_kernel::actions::{Metadata, Protocol};
 use lake_engine_base::dialect::COLUMN_METADATA;
+use lake_engine_base::field_metadata;
 use lake_engine_base::variant::variant_type;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_iceberg::properties;
@@ -270,9 +271,9 @@ pub(crate) fn annotate(schema: &mut Value, columns: &Schema) {
             continue;
         };
         if let Some(stored) = field.get_mut("metadata").and_then(Value::as_object_mut) {
-            stored.retain(|key, _| is_reserved(key) && key != COLUMN_METADATA);
-            stored.extend(given.into_iter().filter(|(key, _)| !is_reserved(key)));
+            stored.remove(COLUMN_METADATA);
         }
+        field_metadata::unpack(field, given, &is_reserved);
     }
 }
 

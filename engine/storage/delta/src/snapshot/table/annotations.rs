@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use arrow::datatypes::{Schema, SchemaRef};
 use deltalake_core::kernel::Add;
-use lake_engine_base::Result;
+use lake_engine_base::{Result, field_metadata};
 use serde_json::Value;
 
 use super::Snapshot;
@@ -17,14 +17,16 @@ use crate::schema::identity::{HIGH_WATER_MARK, IdentityColumn};
 use crate::schema::metadata::is_reserved;
 
 impl Snapshot {
-    /// What programs have attached to a column, as a JSON object; `None` when there is nothing.
+    /// What programs have attached to a column and its fields, as a JSON object; `None` when there is nothing.
     pub fn column_metadata(&self, column: &str) -> Option<String> {
         let schema = self.inner.kernel.schema();
-        let entries = schema.field(column)?.metadata().iter().filter(|(key, _)| !is_reserved(key));
-        let mut entries: Vec<(String, Value)> =
-            entries.filter_map(|(key, value)| Some((key.clone(), serde_json::to_value(value).ok()?))).collect();
-        entries.sort_by(|one, other| one.0.cmp(&other.0));
-        (!entries.is_empty()).then(|| Value::Object(entries.into_iter().collect()).to_string())
+        let field = schema.field(column)?;
+        if field.metadata().is_empty() && field.data_type().as_primitive_opt().is_some() {
+            return None;
+        }
+        let mut entries = Value::Object(field_metadata::pack(&serde_json::to_value(field).ok()?, &is_reserved));
+        entries.sort_all_objects();
+        Some(entries.to_string()).filter(|json| json != "{}")
     }
 
     /// Its columns with the comments of its log.
