@@ -89,7 +89,8 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         }),
         function("locate position", takes(2, &[Kind::Text, Kind::Text, Kind::Int]), int(), |call| {
             let (parts, texts, starts) = (call.texts(0)?, call.texts(1)?, call.numbers_or::<Int32Type>(2, 1)?);
-            let found = |row| Some(position(texts.get(row)?, parts.get(row)?, starts.get(row).unwrap_or(0)));
+            let found =
+                |row| starts.get(row).map_or(Some(0), |start| Some(position(texts.get(row)?, parts.get(row)?, start)));
             Ok(call.find::<Int32Type>(found))
         }),
         function("left", takes(2, &[Kind::Text, Kind::Long]), text(), |call| {

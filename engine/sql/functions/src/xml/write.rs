@@ -8,6 +8,7 @@ use arrow::datatypes::DataType;
 use datafusion::common::{exec_err, not_impl_err};
 use datafusion::error::Result;
 use lake_engine_base::sql_type::sql_type;
+use lake_engine_base::variant::variant_type;
 
 use super::{ATTRIBUTE, TEXT};
 use crate::call::{Call, range};
@@ -75,6 +76,7 @@ enum Column {
 impl Column {
     fn new(values: &ArrayRef, times: &TimeWriter) -> Result<Self> {
         Ok(match values.data_type() {
+            kind if *kind == variant_type() => return not_impl_err!("a variant as XML: cast it to a struct"),
             DataType::Struct(fields) => {
                 let structs = values.as_struct().clone();
                 let field = |(name, column): (&String, &ArrayRef)| -> Result<(String, Self)> {
