@@ -128,3 +128,46 @@ def test_a_checkpoint_of_spark_is_refused(shared_spark, tmp_path):
         writer.option("checkpointLocation", str(tmp_path / "old")).toTable("copy")
     writer.option("checkpointLocation", str(tmp_path / "new")).toTable("copy")
     assert shared_spark.table("copy").count() == 3
+
+
+@pytest.mark.parametrize("kind", ["delta", "parquet"])
+def test_a_strict_assignment_takes_only_types_that_fit(spark, tmp_path, kind):
+    """The verdicts are those of Spark 4.2."""
+    spark.sql(f"CREATE TABLE t (i INT, l BIGINT, s STRING, d DATE, m DECIMAL(5,2), f FLOAT, ts TIMESTAMP, a ARRAY<INT>) USING {kind} LOCATION '{tmp_path}/t'")
+    spark.conf.set("spark.sql.storeAssignmentPolicy", "STRICT")
+    refused = [("i", "1.7"), ("i", "1L"), ("i", "'1'"), ("d", "timestamp'2020-01-01'"), ("m", "1"), ("m", "1.234"), ("f", "1.5D"),
+               ("f", "1.5"), ("a", "array(1L)")]
+    for column, given in refused:
+        with pytest.raises(errors.AnalysisException, match=f"CANNOT_UP_CAST_DATATYPE.*'{column}'"):
+            spark.sql(f"INSERT INTO t ({column}) SELECT {given}")
+    spark.sql("INSERT INTO t SELECT NULL, 1, 1, date'2020-01-01', 1.2, 1L, date'2020-01-01', array(1S)")
+    assert spark.table("t").count() == 1
+
+
+def test_a_strict_assignment_holds_for_each_clause(spark):
+    spark.sql("CREATE TABLE t USING delta AS SELECT 1 AS i, 'a' AS s")
+    spark.conf.set("spark.sql.storeAssignmentPolicy", "STRICT")
+    merge = "MERGE INTO t USING (SELECT 2 AS n) ON i = n WHEN MATCHED THEN UPDATE SET i = n WHEN NOT MATCHED THEN INSERT (i) VALUES ({})"
+    for statement in ("UPDATE t SET i = 1.7", merge.format("n / 2")):
+        with pytest.raises(errors.AnalysisException, match="CANNOT_UP_CAST_DATATYPE"):
+            spark.sql(statement)
+    spark.sql(merge.format("n"))
+    spark.sql("UPDATE t SET s = i WHERE i = 2")
+    assert spark.table("t").orderBy("i").collect() == [(1, "a"), (2, "2")]
+
+
+def test_avro_files_have_the_codec_of_the_session(spark, tmp_path):
+    spark.conf.set("spark.sql.avro.compression.codec", "deflate")
+    spark.range(1).write.save("session", "avro")
+    spark.range(1).write.save("option", "avro", compression="bzip2")
+    for folder, codec in (("session", b"deflate"), ("option", b"bzip2")):
+        assert codec in next((tmp_path / folder).glob("part-*")).read_bytes()
+
+
+def test_what_has_no_effect_gets_a_warning(shared_spark):
+    with pytest.warns(UserWarning, match="crossJoin.enabled has no effect"):
+        shared_spark.conf.set("spark.sql.crossJoin.enabled", "false")
+    shared_spark.range(1).write.option("my_note", "x").saveAsTable("noted", "delta")
+    with pytest.warns(UserWarning, match="my_note .* is unknown") as caught:
+        shared_spark.conf.set("spark.sql.crossJoin.enabled", "true")
+    assert len(caught) == 1

@@ -14,6 +14,7 @@ pub(crate) mod maintenance;
 pub(crate) mod roles;
 pub(crate) mod routines;
 pub(crate) mod show;
+mod strict_assignment;
 pub(crate) mod writes;
 
 use arrow::array::RecordBatch;

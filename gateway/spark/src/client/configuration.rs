@@ -149,7 +149,9 @@ impl Client {
                     self.warn(format!("the setting {key} has no effect on a shared gateway: use 'lake table import'"));
                 }
                 Verdict::Warned(_) if metastore::is_uris(key) && self.warehouse.has_metastore() => {}
-                Verdict::Warned(reason) => self.warn(format!("the setting {key} has no effect: {reason}")),
+                Verdict::Warned(reason) if !is_default => {
+                    self.warn(format!("the setting {key} has no effect: {reason}"))
+                }
                 Verdict::DefaultOnly { remedy, .. } if !is_default && !self.warehouse.policy().follows_spark => {
                     self.warn(format!(
                         "{key} is not honoured, and statements that it is known to change are refused: {remedy}"

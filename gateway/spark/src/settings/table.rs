@@ -14,7 +14,8 @@ pub const SETTINGS: &[SettingRow] = &[
         prefix: "spark.sql.",
         keys: "ansi.enabled=true session.timeZone=UTC mapKeyDedupPolicy=EXCEPTION \
                sources.partitionOverwriteMode=STATIC variable.substitute=true warehouse.dir sources.default=delta \
-               legacy.consecutiveStringLiterals.enabled=false legacy.charVarcharAsString=false",
+               legacy.consecutiveStringLiterals.enabled=false legacy.charVarcharAsString=false \
+               storeAssignmentPolicy=ANSI",
         verdict: Honoured,
     },
     SettingRow {
@@ -42,7 +43,7 @@ pub const SETTINGS: &[SettingRow] = &[
     SettingRow {
         prefix: "spark.sql.",
         keys: "parquet.inferTimestampNTZ.enabled=true parquet.outputTimestampType=INT96 parquet.writeLegacyFormat=false \
-               orc.mergeSchema=false orc.compression.codec=snappy \
+               avro.compression.codec=snappy orc.mergeSchema=false orc.compression.codec=snappy \
                parquet.mergeSchema=false parquet.compression.codec=snappy columnNameOfCorruptRecord=_corrupt_record \
                csv.parser.columnPruning.enabled=true sources.partitionColumnTypeInference.enabled=true \
                json.enableExactStringParsing=true files.ignoreCorruptFiles=false \
@@ -82,7 +83,7 @@ pub const SETTINGS: &[SettingRow] = &[
         keys: "shuffle.partitions=200 adaptive.enabled=true adaptive.coalescePartitions.enabled=true \
                adaptive.skewJoin.enabled=true adaptive.advisoryPartitionSizeInBytes=67108864b \
                autoBroadcastJoinThreshold=10485760b broadcastTimeout=300 catalogImplementation=in-memory \
-               cbo.enabled=false codegen.wholeStage=true crossJoin.enabled=true debug.maxToStringFields=25 \
+               cbo.enabled=false codegen.wholeStage=true debug.maxToStringFields=25 \
                execution.arrow.pyspark.fallback.enabled=true \
                files.maxPartitionBytes=134217728b files.openCostInBytes=4194304b \
                join.preferSortMergeJoin=true optimizer.dynamicPartitionPruning.enabled=true \
@@ -139,8 +140,7 @@ pub const SETTINGS: &[SettingRow] = &[
     // They decide whether Spark accepts a statement or a file, not what comes of it.
     SettingRow {
         prefix: "spark.sql.",
-        keys: "storeAssignmentPolicy=ANSI \
-               allowNamedFunctionArguments ansi.enforceReservedKeywords binByRelationOperator.* collation.* \
+        keys: "allowNamedFunctionArguments ansi.enforceReservedKeywords binByRelationOperator.* collation.* \
                defaultColumn.* dropTableOnView.* geospatial.* insertInto* kafka.* legacy.allow* legacy.db2.* \
                legacy.hive.* legacy.mssqlserver.* legacy.mysql.* legacy.oracle.* operatorPipeSyntaxEnabled \
                pivotMaxValues reflect.* runSQLOnFiles script* selfJoinAutoResolveAmbiguity timeType.* \
@@ -163,6 +163,11 @@ pub const SETTINGS: &[SettingRow] = &[
         prefix: "",
         keys: "spark.hadoop.javax.jdo.option.ConnectionURL",
         verdict: Warned("names of tables are kept in the warehouse; register others with CREATE TABLE … LOCATION"),
+    },
+    SettingRow {
+        prefix: "spark.sql.",
+        keys: "crossJoin.enabled=true",
+        verdict: Warned("joins without a condition always run"),
     },
     SettingRow {
         prefix: "spark.scheduler.",

@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 use super::Options;
 
 /// Options of writers, and the settings of the session that give their defaults.
-pub const WRITE_DEFAULTS: [(&str, &str); 6] = [
+pub const WRITE_DEFAULTS: [(&str, &str); 7] = [
+    ("avro.codec", "spark.sql.avro.compression.codec"),
     ("ignoreNullFields", "spark.sql.jsonGenerator.ignoreNullFields"),
     ("maxRecordsPerFile", "spark.sql.files.maxRecordsPerFile"),
     ("orc.compress", "spark.sql.orc.compression.codec"),

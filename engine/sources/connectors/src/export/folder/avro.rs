@@ -29,7 +29,8 @@ impl AvroEncoder {
             let message = format!("'{name}' is no name in Avro: rename it with letters, digits and '_'");
             return Err(EngineError::invalid(ErrorCode::FileType, message));
         }
-        let codec = match options.get("compression").unwrap_or("snappy").to_lowercase().as_str() {
+        let name = if options.get("compression").is_some() { "compression" } else { "avro.codec" };
+        let codec = match options.get(name).unwrap_or("snappy").to_lowercase().as_str() {
             "uncompressed" | "none" => None,
             "snappy" => Some(CompressionCodec::Snappy),
             "deflate" => Some(CompressionCodec::Deflate),
@@ -37,9 +38,7 @@ impl AvroEncoder {
             "bzip2" => Some(CompressionCodec::Bzip2),
             "xz" => Some(CompressionCodec::Xz),
             _ => {
-                return Err(
-                    options.invalid_value("compression", "uncompressed, snappy, deflate, zstandard, bzip2 or xz")
-                );
+                return Err(options.invalid_value(name, "uncompressed, snappy, deflate, zstandard, bzip2 or xz"));
             }
         };
         let (builder, buffer) = (WriterBuilder::new(columns.as_ref().clone()), SharedBuffer::default());

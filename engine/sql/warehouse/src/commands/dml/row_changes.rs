@@ -36,6 +36,7 @@ use lake_syntax::When;
 use crate::commands::char_types::fit_lengths;
 use crate::commands::dml::table_writer;
 use crate::commands::identity::check_outside_transaction;
+use crate::commands::strict_assignment::{check_assignment, is_strict};
 use crate::planner::names::Names;
 use crate::planner::target;
 use crate::planner::view::{Planned, as_stored, plan};
@@ -111,7 +112,7 @@ impl PlannedChange {
         let numbered = DeltaTableProvider::numbered(&table, files.iter().enumerate())?;
         names.hold(&TableName { schema: String::new(), table: NUMBERED.to_owned() }, Arc::new(numbered));
         let columns: Vec<&str> = table.schema().fields().iter().map(|field| field.name().as_str()).collect();
-        let mode = EvalMode::from_config(&context.copied_config());
+        let mode = assignment_mode(session, &context);
         let query = change.query(&table, mode)?;
         let qualified = change.qualified(&columns).map(|change| change.query(&table, mode)).transpose()?;
         let planned = Box::pin(plan(context.clone(), &names, qualified.as_ref().unwrap_or(&query))).await;
@@ -162,7 +163,7 @@ impl PlannedChange {
                         "a condition of MERGE gives another answer each time: put random() into the source",
                     ));
                 }
-                (query, Language::Spark) => typed_as_spark(&context, query, table.schema().fields(), change)?,
+                (query, Language::Spark) => typed_as_spark(session, &context, query, table.schema().fields(), change)?,
                 (query, Language::Postgres) => typed_as_postgres(&context, query, &table, change)?,
                 (query, Language::DataFusion) => typed(query, table.schema().fields())?,
             };
@@ -255,21 +256,30 @@ fn has_volatile_outcome(plan: &LogicalPlan) -> Result<bool> {
 
 /// The plan with one new value for each column, in the types of the table. See [`RowChange::value_count`].
 fn typed_as_spark(
+    session: &Session,
     context: &SessionContext,
     plan: LogicalPlan,
     fields: &Fields,
     change: &RowChange,
 ) -> Result<LogicalPlan> {
-    let mode = EvalMode::from_config(&context.copied_config());
+    let mode = assignment_mode(session, context);
     let repeated =
         fields.iter().flat_map(|field| std::iter::repeat_n(field, change.value_count(field.data_type(), mode)));
     let wanted: Fields = plan.schema().fields().iter().take(1).chain(repeated).cloned().collect();
+    for (given, column) in plan.schema().fields().iter().zip(&wanted) {
+        check_assignment(session, given.data_type(), column, FieldOrder::Name)?;
+    }
     let plan = cast_nested(context, plan, &wanted, FieldOrder::Name)?;
     let count = |field: &Field| change.value_count(field.data_type(), mode);
     one_value_each(plan, fields, &count, &|value, _, field| Ok(as_type(value, field.data_type(), Language::Spark)))
 }
 
-/// The same in PostgreSQL's language.
+/// In the legacy mode the query casts no value, so a strict session can see the type of each.
+fn assignment_mode(session: &Session, context: &SessionContext) -> EvalMode {
+    if is_strict(session) { EvalMode::Legacy } else { EvalMode::from_config(&context.copied_config()) }
+}
+
+/// As [`typed_as_spark`], in PostgreSQL's language.
 fn typed_as_postgres(
     context: &SessionContext,
     plan: LogicalPlan,

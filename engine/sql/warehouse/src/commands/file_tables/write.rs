@@ -15,6 +15,7 @@ use lake_engine_session::operators;
 use lake_engine_session::planning::physical_plan;
 use lake_engine_tables::nested_casts::{FieldOrder, cast_nested};
 
+use crate::commands::strict_assignment::check_assignment;
 use crate::commands::writes::spelled;
 use crate::planner::view::Planned;
 use crate::session::Session;
@@ -48,7 +49,7 @@ pub(crate) async fn write_files(
             "plain files are not replaced by a condition: give the first partition columns a value, or overwrite dynamically",
         ));
     }
-    let plan = conform(&planned, columns, &write.matching, &fixed)?;
+    let plan = conform(session, &planned, columns, &write.matching, &fixed)?;
     let mode = if is_dynamic || is_partial { "dynamic" } else { "static" };
     let mut target = folder_target(session, storage, found, mode).await?;
     if is_static {
@@ -164,6 +165,7 @@ async fn folder_target(
 
 /// The rows in the columns and types of the table. `fixed` has the values of a PARTITION clause.
 fn conform(
+    session: &Session,
     planned: &Planned,
     columns: &SchemaRef,
     matching: &Matching,
@@ -185,6 +187,13 @@ fn conform(
             format!("the {} columns of the rows do not fit the table: expected {}", given.len(), free.join(", "));
         return Err(EngineError::invalid("write-columns", message));
     }
+    let is_positional = matches!(matching, Matching::ByPosition(names) if names.is_empty());
+    let order = if is_positional { FieldOrder::Position } else { FieldOrder::Name };
+    for (name, given) in names.iter().zip(planned.plan.schema().fields()) {
+        if let Ok(column) = columns.field_with_name(name) {
+            check_assignment(session, given.data_type(), column, order)?;
+        }
+    }
     let mut sources: Vec<(String, Expr)> = names.into_iter().zip(given.into_iter().map(Expr::Column)).collect();
     sources.extend_from_slice(fixed);
     let mut values = Vec::with_capacity(columns.fields().len());
@@ -193,8 +202,6 @@ fn conform(
         values.push(source.map_or_else(|| lit(ScalarValue::Null), |(_, value)| value.clone()).alias(field.name()));
     }
     let plan = LogicalPlanBuilder::from(planned.plan.clone()).project(values)?.build()?;
-    let is_positional = matches!(matching, Matching::ByPosition(names) if names.is_empty());
-    let order = if is_positional { FieldOrder::Position } else { FieldOrder::Name };
     let plan = cast_nested(&planned.context, plan, columns.fields(), order)?;
     let typed =
         columns.fields().iter().map(|field| cast(ident(field.name()), field.data_type().clone()).alias(field.name()));

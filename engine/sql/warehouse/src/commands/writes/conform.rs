@@ -27,6 +27,7 @@ use crate::commands::ddl::alter_table::{set_clustering, set_properties};
 use crate::commands::ddl::create_table::reset_properties;
 use crate::commands::dml::row_changes::placed;
 use crate::commands::identity::{check_outside_transaction, with_identity};
+use crate::commands::strict_assignment::check_assignment;
 use crate::planner::column_metadata::annotated;
 use crate::planner::view::with_columns;
 use crate::statement::write::{Creation, Matching, SaveMode, TableWrite};
@@ -160,6 +161,14 @@ impl Writing<'_> {
             let widening = Widening { small_integers: false, by_feature: Some(self.session.type_widening()) };
             let merged = MergedSchema::new(&table, &given, widening)?;
             table = merged.apply(table)?;
+        }
+        let free = table.schema().fields().iter().filter(|field| fixed.iter().all(|(name, _)| name != field.name()));
+        let columns: Vec<Option<&FieldRef>> = match names.as_slice() {
+            [] => free.map(Some).collect(),
+            names => names.iter().map(|name| find(table.schema().fields(), name)).collect(),
+        };
+        for (given, column) in input.columns.iter().zip(columns) {
+            column.map_or(Ok(()), |column| check_assignment(self.session, given.data_type(), column, order))?;
         }
         let mut input = self.in_columns_of(&table, input.plan, names, fixed)?;
         if self.session.language == Language::Spark {
