@@ -1,13 +1,14 @@
 //! The registers of one group, and their estimate. Pure.
 
+use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 const MIN_PRECISION: u32 = 4;
 /// A register and its rank share 32 bits.
 const MAX_PRECISION: u32 = 26;
 const RANK_BITS: u32 = 6;
-/// Each new entry of a sparse sketch moves those behind it.
-const MAX_SPARSE_ENTRIES: usize = 4_096;
+/// About what a register takes in a tree, whose nodes are at least half full.
+const SPARSE_BYTES: usize = 16;
 /// A bias is the mean of so many measured ones.
 const NEIGHBORS: usize = 6;
 
@@ -30,37 +31,26 @@ pub(super) struct Sketch {
 
 #[derive(Debug, Clone)]
 enum Registers {
-    /// Those that are not 0, in their order. Most groups have few.
-    Sparse(Vec<Entry>),
+    /// The ranks that are not 0. Most groups have few.
+    Sparse(BTreeMap<u32, u8>),
     Dense(Box<[u8]>),
 }
 
 impl Default for Registers {
     fn default() -> Self {
-        Self::Sparse(Vec::new())
+        Self::Sparse(BTreeMap::new())
     }
 }
 
 impl Sketch {
     /// Gives the register of the entry its rank, if that is higher.
     pub(super) fn raise(&mut self, entry: Entry, precision: Precision) {
-        let before = match &mut self.registers {
-            Registers::Dense(ranks) => match ranks.get_mut(entry.register()) {
-                Some(rank) if *rank < entry.rank() => std::mem::replace(rank, entry.rank()),
-                _ => return,
-            },
-            Registers::Sparse(entries) => {
-                let at = entries.partition_point(|known| known.register() < entry.register());
-                match entries.get_mut(at).filter(|known| known.register() == entry.register()) {
-                    Some(known) if known.rank() < entry.rank() => std::mem::replace(known, entry).rank(),
-                    Some(_) => return,
-                    None => {
-                        entries.insert(at, entry);
-                        0
-                    }
-                }
-            }
+        let rank = match &mut self.registers {
+            Registers::Dense(ranks) => ranks.get_mut(entry.register() as usize),
+            Registers::Sparse(ranks) => Some(ranks.entry(entry.register()).or_default()),
         };
+        let Some(rank) = rank.filter(|rank| **rank < entry.rank()) else { return };
+        let before = std::mem::replace(rank, entry.rank());
         let weight = |rank: u8| if rank == 0 { 0 } else { 1_u128 << (64 - rank) };
         self.sum = self.sum - weight(before) + weight(entry.rank());
         self.filled += u32::from(before == 0);
@@ -87,32 +77,27 @@ impl Sketch {
 
     /// Its entries, one after the other.
     pub(super) fn to_bytes(&self) -> Vec<u8> {
+        let bytes = |(register, rank): (u32, &u8)| Entry::new(register, u32::from(*rank)).to_bytes();
         match &self.registers {
-            Registers::Sparse(entries) => entries.iter().flat_map(|entry| entry.to_bytes()).collect(),
-            Registers::Dense(ranks) => {
-                let filled = (0..).zip(ranks).filter(|(_, rank)| **rank > 0);
-                filled.flat_map(|(register, rank)| Entry::new(register, u32::from(*rank)).to_bytes()).collect()
-            }
+            Registers::Sparse(ranks) => ranks.iter().flat_map(|(register, rank)| bytes((*register, rank))).collect(),
+            Registers::Dense(ranks) => (0..).zip(ranks).filter(|(_, rank)| **rank > 0).flat_map(bytes).collect(),
         }
     }
 
     pub(super) fn heap_bytes(&self) -> usize {
         match &self.registers {
-            Registers::Sparse(entries) => entries.capacity() * size_of::<Entry>(),
+            Registers::Sparse(ranks) => ranks.len().next_multiple_of(5) * SPARSE_BYTES,
             Registers::Dense(ranks) => ranks.len(),
         }
     }
 
+    /// Once an array takes no more memory than the tree.
     fn densify(&mut self, Precision(bits): Precision) {
-        let registers = 1_usize << bits;
-        if let Registers::Sparse(entries) = &self.registers
-            && entries.len() > MAX_SPARSE_ENTRIES.min(registers / 8)
+        if let Registers::Sparse(sparse) = &self.registers
+            && sparse.len() * SPARSE_BYTES >= 1 << bits
         {
-            let mut ranks = vec![0; registers];
-            for entry in entries {
-                ranks.get_mut(entry.register()).into_iter().for_each(|rank| *rank = entry.rank());
-            }
-            self.registers = Registers::Dense(ranks.into());
+            let rank = |register: u32| sparse.get(&register).copied().unwrap_or(0);
+            self.registers = Registers::Dense((0..1 << bits).map(rank).collect());
         }
     }
 }
@@ -150,8 +135,8 @@ impl Entry {
         Self((register << RANK_BITS) | rank)
     }
 
-    const fn register(self) -> usize {
-        (self.0 >> RANK_BITS) as usize
+    const fn register(self) -> u32 {
+        self.0 >> RANK_BITS
     }
 
     const fn rank(self) -> u8 {
