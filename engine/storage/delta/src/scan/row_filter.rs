@@ -76,10 +76,6 @@ impl RowFilter {
             }
         }
         let first: BTreeSet<usize> = deciding.iter().flat_map(collect_columns).map(|column| column.index()).collect();
-        // The reader would compare a NaN before it is made canonical.
-        if first.iter().any(|index| schema.fields().get(*index).is_some_and(|field| field.data_type().is_floating())) {
-            return Ok(None);
-        }
         let is_later = |index: &usize| *index < layout.file.fields().len() && !first.contains(index);
         let is_lookup = deciding.iter().any(compares_integers);
         let least_later = if is_lookup { 1 } else { first.len().max(1) * MIN_LATER_COLUMNS };
