@@ -15,7 +15,7 @@ const FIELDS: &str = "__FIELDS";
 /// The metadata of one field.
 pub type Metadata = Map<String, Value>;
 
-/// Gathers the metadata of a field in Spark's JSON. Nested fields lose the keys that `is_reserved` names.
+/// Gathers the metadata of a field in Spark's JSON, without the keys that `is_reserved` names.
 pub fn pack(field: &Value, is_reserved: &dyn Fn(&str) -> bool) -> Metadata {
     let mut own = field.get("metadata").and_then(Value::as_object).cloned().unwrap_or_default();
     own.retain(|key, _| !is_reserved(key));
@@ -28,13 +28,30 @@ pub fn pack(field: &Value, is_reserved: &dyn Fn(&str) -> bool) -> Metadata {
         Some((child["name"].as_str()?.to_owned(), Value::Object(metadata)))
     };
     let children: Metadata = kind["fields"].as_array().into_iter().flatten().filter_map(pack_child).collect();
+    with_children(own, children)
+}
+
+/// Packs a field's own metadata with that of the fields within it.
+pub fn with_children(mut own: Metadata, children: Metadata) -> Metadata {
     if !children.is_empty() {
         own.insert(FIELDS.to_owned(), Value::Object(children));
     }
     own
 }
 
-/// Replaces the metadata of a field in Spark's JSON, and of those within it. The keys that `is_reserved` names stay as they are.
+/// The packed JSON of a column that gets `new` metadata. As in Spark, the fields within it keep theirs.
+pub fn replace_own(old: Option<&str>, new: &str) -> String {
+    let parse = |json: &str| serde_json::from_str::<Metadata>(json).ok();
+    match old.filter(|old| old.contains(FIELDS)).and_then(parse).zip(parse(new)) {
+        Some((mut old, new)) if !new.contains_key(FIELDS) => {
+            Value::Object(with_children(new, take_children(&mut old))).to_string()
+        }
+        _ => new.to_owned(),
+    }
+}
+
+/// Replaces the metadata of a field in Spark's JSON, and of those within it that `packed` has. The keys that `is_reserved` names
+/// stay as they are.
 pub fn unpack(field: &mut Value, mut packed: Metadata, is_reserved: &dyn Fn(&str) -> bool) {
     let mut children = take_children(&mut packed);
     if let Some(stored) = field.get_mut("metadata").and_then(Value::as_object_mut) {
@@ -47,7 +64,9 @@ pub fn unpack(field: &mut Value, mut packed: Metadata, is_reserved: &dyn Fn(&str
     }
     for child in kind.get_mut("fields").and_then(Value::as_array_mut).into_iter().flatten() {
         let packed = take_child(&mut children, child["name"].as_str().unwrap_or_default());
-        unpack(child, packed, is_reserved);
+        if !packed.is_empty() {
+            unpack(child, packed, is_reserved);
+        }
     }
 }
 

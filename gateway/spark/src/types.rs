@@ -1,9 +1,10 @@
 //! The types in Spark's messages, by their names in SQL. Pure.
 
 use bytes::Bytes;
+use lake_engine_base::field_metadata::{Metadata, with_children};
 use lake_proto::Fault;
 use lake_spark_proto::DataType;
-use lake_spark_proto::data_type::Kind;
+use lake_spark_proto::data_type::{Kind, StructField};
 use lake_syntax::{
     ColumnDefinition, ColumnType, CreateMode, CreateTable, Statement, StatementKind, Tree, parse_data_type, quote_name,
     quote_parts, quote_string,
@@ -40,6 +41,26 @@ fn copy_field_options(message: &Bytes, parsed: &mut lake_syntax::DataType) -> Re
         }
     }
     Ok(())
+}
+
+/// The metadata of a field and of those within it. Its type must have passed [`type_name`], which limits the depth.
+pub(super) fn packed_metadata(field: &StructField) -> Result<Metadata, Fault> {
+    let (mut inner, mut children) = (field.data_type.clone(), Metadata::new());
+    while let Some(message) = inner.take() {
+        match decode::<DataType>(&message)?.kind {
+            Some(Kind::Array(array)) => inner = array.element_type,
+            Some(Kind::Map(map)) => inner = map.value_type,
+            Some(Kind::Struct(row)) => {
+                for child in row.fields {
+                    let packed = Some(packed_metadata(&child)?).filter(|packed| !packed.is_empty());
+                    children.extend(packed.map(|packed| (child.name, packed.into())));
+                }
+            }
+            _ => {}
+        }
+    }
+    let own = field.metadata.as_deref().and_then(|json| serde_json::from_str(json).ok());
+    Ok(with_children(own.unwrap_or_default(), children))
 }
 
 /// Its description has the types, formulas and format, because settings are held against these.

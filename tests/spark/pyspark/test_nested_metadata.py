@@ -33,3 +33,15 @@ def test_a_comment_of_sql_is_in_the_schema_and_outlives_an_append(spark):
     spark.sql("ALTER TABLE t ALTER COLUMN s.x COMMENT 'new'")
     spark.sql("SELECT named_struct('x', 1, 'y', 2) AS s").write.saveAsTable("t", "delta", "append", mergeSchema=True)
     assert [field.metadata for field in spark.table("t").schema["s"].dataType] == [{"comment": "new"}, {}]
+
+
+def test_new_metadata_of_a_column_leaves_that_of_its_fields(spark):
+    frame = spark.createDataFrame(ROWS, SCHEMA)
+    frame.write.save("t", "delta")
+    for own in (frame, spark.read.load("t", "delta")):
+        column = own.withMetadata("s", {"comment": "other"}).schema["s"]
+        assert (column.metadata, column.dataType) == ({"comment": "other"}, SCHEMA["s"].dataType)
+
+
+def test_to_gives_the_metadata_of_its_schema(spark):
+    assert spark.createDataFrame(ROWS, SCHEMA.simpleString()).to(SCHEMA).schema == SCHEMA

@@ -26,7 +26,7 @@ use crate::messages::decode;
 use crate::part::{Asked, Lendable, Observed};
 use crate::problem::{illegal_argument, syntax_error, unsupported};
 use crate::settings::SPELLING;
-use crate::types::type_name;
+use crate::types::{packed_metadata, type_name};
 
 /// The data frames that a step reads, each with whether it is a subquery of the others.
 pub(super) fn inputs(kind: &RelType) -> Vec<(Option<Bytes>, bool)> {
@@ -421,8 +421,8 @@ fn fields(step: &ToSchema) -> Result<Vec<StructField>, Fault> {
     let mut fields = Vec::new();
     for field in row.fields {
         let data_type =
-            ast::parse_data_type(&type_name(&field.data_type.unwrap_or_default())?).map_err(syntax_error)?;
-        let metadata = field.metadata.filter(|json| !json.is_empty());
+            ast::parse_data_type(&type_name(&field.data_type.clone().unwrap_or_default())?).map_err(syntax_error)?;
+        let metadata = Some(serde_json::Value::Object(packed_metadata(&field)?).to_string());
         fields.push(StructField { name: field.name, data_type, is_nullable: field.nullable, metadata });
     }
     Ok(fields)

@@ -12,6 +12,7 @@ use datafusion::logical_expr::LogicalPlan;
 use datafusion::physical_plan::stream::RecordBatchStreamAdapter;
 use futures::StreamExt as _;
 use lake_engine_base::batches::shaped;
+use lake_engine_base::field_metadata::replace_own;
 use lake_engine_delta::scan::column_origin::column_origin;
 use lake_engine_delta::{COLUMN_METADATA, DeltaTableProvider};
 use lake_engine_sql::interval_units::{Units, qualified_type_name};
@@ -25,9 +26,10 @@ pub(crate) fn annotated(columns: &Schema, plan: &LogicalPlan, given: &[Option<St
     let is_worth_tracing = plan.exists(|node| Ok(has_metadata(node))).unwrap_or(false);
     let mut fields: Vec<FieldRef> = columns.fields().iter().cloned().collect();
     for (index, field) in fields.iter_mut().enumerate() {
-        let has_own = field.metadata().contains_key(COLUMN_METADATA);
-        let inherited = || if is_worth_tracing && !has_own { trace(plan, index) } else { None };
-        if let Some(json) = given.get(index).cloned().flatten().or_else(inherited) {
+        let own = given.get(index).cloned().flatten().or_else(|| field.metadata().get(COLUMN_METADATA).cloned());
+        let may_inherit = is_worth_tracing && (own.is_none() || field.data_type().is_nested());
+        let inherited = may_inherit.then(|| trace(plan, index)).flatten();
+        if let Some(json) = own.map(|own| replace_own(inherited.as_deref(), &own)).or(inherited) {
             Arc::make_mut(field).metadata_mut().insert(COLUMN_METADATA.to_owned(), json);
         }
     }

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use datafusion::common::Column;
 use datafusion::error::Result;
 use datafusion::logical_expr::Expr;
+use lake_engine_base::field_metadata::replace_own;
 use lake_syntax::{self as ast, ExprId};
 
 use super::block::Block;
@@ -45,7 +46,8 @@ impl Resolver<'_> {
                         Some(inner) => (inner.expr, inner.metadata),
                         None => (self.expression(*value, scope)?, None),
                     };
-                    let metadata = metadata.as_deref().map(Rc::from).or(inherited);
+                    let given = metadata.as_deref().map(|json| Rc::from(replace_own(inherited.as_deref(), json)));
+                    let metadata = given.or(inherited);
                     named.push(NamedExpr { metadata, ..NamedExpr::new(expr, name) });
                 }
                 _ => {
