@@ -39,7 +39,11 @@ impl Resolver<'_> {
         if is_legacy {
             self.cast_legacy_strings(at, known_as, &mut arguments)?;
         }
-        let arguments = self.coerce_arguments::<ScalarUDF>(at, name, &function, arguments)?;
+        let mut arguments = self.coerce_arguments::<ScalarUDF>(at, name, &function, arguments)?;
+        // It compares bits, and -0.0 equals 0.0.
+        if known_as == "array_contains" {
+            arguments = arguments.into_iter().map(|value| self.set_element(value)).collect::<Result<_>>()?;
+        }
         if matches!(known_as, "coalesce" | "nanvl" | "nvl")
             && let Some(result) = self.choice_of_random(at, known_as, &arguments)?
         {

@@ -28,7 +28,7 @@ static NEVER_NULL: Names = LazyLock::new(|| {
 static NULL_INTOLERANT: Names = LazyLock::new(|| {
     names(
         "abs add add_interval array_join array_position ascii base64 bin bit_count bit_get bit_length bitmap_bit_position bitmap_bucket_number btrim \
-         char character_length check_overflow chr comparison_key contains crc32 date_from_unix_date decode \
+         char character_length check_overflow chr contains crc32 date_from_unix_date decode \
          divide_interval ends_with endswith find_in_set from_csv hex hypot atan2 initcap instr left length levenshtein locate \
          like_pattern lower lpad ltrim make_date make_dt_interval make_interval make_timestamp make_timestamp_ntz make_ym_interval md5 \
          multiply multiply_interval nanvl negate negative normalize_nan \
@@ -83,7 +83,7 @@ pub(super) fn call(
         ("add" | "multiply" | "subtract", [_, _, to]) if is_legacy => {
             required(are_required(found.get(..2)?) && !input.data_type(to)?.is_decimal())
         }
-        ("fields_by_name" | "fields_by_position" | "collate", _) => first,
+        ("fields_by_name" | "fields_by_position" | "collate" | "comparison_key", _) => first,
         ("size" | "cardinality", _) => required(is_legacy || are_all),
         ("coalesce" | "greatest" | "least" | "nvl", _) => {
             let is_any = found.iter().any(|argument| argument.is_required);
