@@ -8,6 +8,7 @@ from collections.abc import Callable
 from typing import Any
 
 import numpy
+import pyspark
 from pyspark._globals import _NoValue
 from pyspark.errors import PySparkTypeError
 from pyspark.sql.connect import functions
@@ -16,6 +17,8 @@ from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.connect.expressions import CastExpression, ColumnAlias, ColumnReference
 from pyspark.sql.connect.group import GroupedData
 from pyspark.sql.types import NumericType
+
+from lake_spark.map_order import scala_order
 
 OPERATORS = ("add", "sub", "mul", "truediv", "mod", "pow", "radd", "rsub", "rmul", "rtruediv", "rmod", "rpow", "eq", "ne", "lt", "le", "gt", "ge")
 LAST_NAME = re.compile(r"(?:`[^`]*`)+|[^.]+")
@@ -123,7 +126,8 @@ def aggregate(owner: Any, original: Callable[..., Any], *expressions: Any) -> An
     if is_empty(vars(owner).get("_pivot_values")):
         return groups(owner)
     if len(expressions) == 1 and isinstance(expressions[0], dict):
-        return original(owner, {column: AGGREGATES.get(name.lower(), name.lower()) for column, name in expressions[0].items()})
+        names = {column: expressions[0][column].lower() for column in scala_order(expressions[0], pyspark.__version__.startswith("3."))}
+        return original(owner, {column: AGGREGATES.get(name, name) for column, name in names.items()})
     return original(owner, *expressions)
 
 

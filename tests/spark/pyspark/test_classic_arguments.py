@@ -149,3 +149,13 @@ def test_dropping_a_stored_view_that_does_not_exist_leaves_the_temporary_one(spa
     rooms.createOrReplaceTempView("rooms")
     spark.sql("DROP VIEW IF EXISTS default.rooms")
     assert spark.table("rooms").count() == 3
+
+
+def test_the_aggregates_of_a_dict_have_the_order_of_the_jvm(spark):
+    names = "id n v amount price qty total_cost x1 x2 x3 x4 x5 x6 x7 zeta Älter".split()
+    frame = spark.range(2).select(*[F.col("id").alias(name) for name in names])
+    large = {"3": ["n price amount v id total_cost qty x1", "n x3 price x7 zeta x2 amount v x5 id total_cost qty x6 x1 Älter x4"],
+             "4": ["n price amount v qty x1 id total_cost", "n x3 price x2 amount v qty Älter x4 x7 zeta x5 id total_cost x6 x1"]}
+    for order in map(str.split, ["v id n", "amount v id n", "n price amount v id", *large[pyspark.__version__[0]]]):
+        assert frame.agg(dict.fromkeys(names[:len(order)], "max")).columns == [f"max({name})" for name in order]
+    assert frame.groupBy("id").agg({"*": "count", "qty": "sum", "n": "avg"}).columns == ["id", "sum(qty)", "count(1)", "avg(n)"]
