@@ -111,7 +111,7 @@ pub(super) async fn saved(translator: &mut Translator<'_>, write: &WriteOperatio
     };
     let options = write_options::parse(write.options.iter(), |warning| translator.client.warn(warning))?;
     let merge_schema = write.with_schema_evolution.then_some(true).or(options.merge_schema);
-    let partition_by = write.partitioning_columns.clone();
+    let (partition_by, is_by_name) = (write.partitioning_columns.clone(), matching == Matching::ByName);
     let mut wanted = TableWrite {
         mode,
         creation,
@@ -123,6 +123,9 @@ pub(super) async fn saved(translator: &mut Translator<'_>, write: &WriteOperatio
             .filter(|format| creation == Creation::InCatalog && !["", "delta"].contains(&format.as_str())),
         file_options: write.options.clone().into_iter().collect(),
         cluster_by: write.clustering_columns.clone(),
+        casts_values: (mode, creation) == (warehouse::SaveMode::Append, Creation::InCatalog)
+            && is_by_name
+            && translator.client.settings().allows_implicit_casts(),
         ..options
     };
     if chosen == FORMAT {
@@ -200,6 +203,7 @@ pub(super) async fn written_to(translator: &mut Translator<'_>, write: &WriteOpe
     if matches!(wanted.mode, warehouse::SaveMode::Append | warehouse::SaveMode::Overwrite) {
         // A table that is there keeps its own partitioning and properties.
         wanted.partition_by.clear();
+        wanted.casts_values = translator.client.settings().allows_implicit_casts();
     } else {
         wanted.cluster_by.clone_from(&write.clustering_columns);
         wanted.properties.extend(write.table_properties.clone());

@@ -45,6 +45,9 @@ pub(super) const EXACT_JSON_STRINGS: &str = "spark.sql.json.enableExactStringPar
 /// The setting for whether a value of pandas that does not fit its type is an error.
 pub(super) const SAFE_PANDAS_CASTS: &str = "spark.sql.execution.pandas.convertToArrowArraySafely";
 
+/// The setting for whether a data frame is cast to the types of a named Delta table that it is appended to.
+const IMPLICIT_CASTS: &str = "spark.databricks.delta.dml.insert.dfByName.allowImplicitCasts";
+
 /// What Spark 4 has changed, with the value that gives the behaviour of Spark 3.
 const SPARK_3_DEFAULTS: [(&str, &str); 5] = [
     (ANSI, "false"),
@@ -87,8 +90,13 @@ impl Settings {
                 Some("false")
             }
             None if key == SAFE_PANDAS_CASTS && self.is_private && !self.is_before_4_1 => Some("true"),
+            None if key == IMPLICIT_CASTS && self.is_private && !self.is_before_4_2 => Some("true"),
             None => Setting::find(key).default_value(),
         }
+    }
+
+    pub(super) fn allows_implicit_casts(&self) -> bool {
+        self.get(IMPLICIT_CASTS).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
     }
 
     /// SQL of the client, with its strings as the engine reads them.

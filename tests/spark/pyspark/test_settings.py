@@ -171,3 +171,15 @@ def test_what_has_no_effect_gets_a_warning(shared_spark):
     with pytest.warns(UserWarning, match="my_note .* is unknown") as caught:
         shared_spark.conf.set("spark.sql.crossJoin.enabled", "true")
     assert len(caught) == 1
+
+
+def test_a_strict_assignment_takes_defaults_and_holds_for_appends(spark):
+    spark.sql("CREATE TABLE t (id INT, price DOUBLE DEFAULT 1.5, m DECIMAL(5,2) DEFAULT 0) USING delta "
+              "TBLPROPERTIES ('delta.feature.allowColumnDefaults' = 'supported')")
+    spark.sql("SELECT 1F AS f").write.saveAsTable("floats")
+    spark.conf.set("spark.sql.storeAssignmentPolicy", "STRICT")
+    spark.sql("MERGE INTO t USING (SELECT 1 AS n) ON id = n WHEN NOT MATCHED THEN INSERT (id) VALUES (n)")
+    spark.sql("UPDATE t SET price = DEFAULT")
+    assert spark.table("t").collect() == [(1, 1.5, 0)]
+    with pytest.raises(errors.AnalysisException, match="CANNOT_UP_CAST_DATATYPE"):
+        spark.sql("SELECT 0.1234567890123D AS f").write.saveAsTable("floats", mode="append")

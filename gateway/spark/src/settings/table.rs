@@ -22,7 +22,8 @@ pub const SETTINGS: &[SettingRow] = &[
         prefix: "spark.databricks.delta.",
         keys: "schema.autoMerge.enabled=false retentionDurationCheck.enabled=true commitInfo.userMetadata \
                write.txnAppId write.txnVersion replaceWhere.constraintCheck.enabled=true properties.defaults.* \
-               optimize.maxFileSize vacuum.logging.enabled changeDataFeed.timestampOutOfRange.enabled=false",
+               optimize.maxFileSize vacuum.logging.enabled changeDataFeed.timestampOutOfRange.enabled=false \
+               dml.insert.dfByName.allowImplicitCasts=false",
         verdict: Honoured,
     },
     SettingRow {

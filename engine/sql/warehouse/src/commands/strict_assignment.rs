@@ -1,4 +1,5 @@
-//! `spark.sql.storeAssignmentPolicy=STRICT`: a statement may store only types whose values all fit their column. Pure.
+//! `spark.sql.storeAssignmentPolicy=STRICT`: a statement may store only types whose values all fit their column. Pure, but
+//! for the warning of a session.
 
 use arrow::datatypes::{DataType, Field};
 use lake_engine_base::sql_type::sql_type;

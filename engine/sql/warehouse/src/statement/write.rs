@@ -30,6 +30,8 @@ pub struct TableWrite {
     pub properties: BTreeMap<String, String>,
     /// `mergeSchema`; `None` leaves it to the session.
     pub merge_schema: Option<bool>,
+    /// Whether values that are matched by name are cast to the types of the table, as by an `INSERT`.
+    pub casts_values: bool,
     /// `overwriteSchema`
     pub overwrite_schema: bool,
     /// `replaceWhere`, in the SQL of the session.

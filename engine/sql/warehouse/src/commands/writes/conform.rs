@@ -104,7 +104,7 @@ impl Writing<'_> {
             let message = format!("the rows lack the partition column '{name}': select it{or_replace}");
             found.push(EngineError::invalid(ErrorCode::PartitionMismatch, message));
         }
-        if let Some(Mismatch { path, stored, given }) = merged.mismatches.first() {
+        if let Some(Mismatch { path, stored, given }) = merged.mismatches.first().filter(|_| !write.casts_values) {
             let (stored, given) = (sql_type(stored), sql_type(given));
             let message = format!(
                 "failed to merge fields: '{path}' is {stored} in the table and {given} in the rows; cast it{or_replace}"
@@ -131,8 +131,20 @@ impl Writing<'_> {
         }
         let merged = self.merge_by_name(&table, &input, write)?;
         let table = merged.apply(table)?;
+        // Otherwise Delta Lake merges schemas, whatever the policy is.
+        if write.casts_values || write.matching == Matching::LikeParquet || has_metadata(table.properties()) {
+            for given in &input.columns {
+                let Some(column) = find(table.schema().fields(), given.name()) else { continue };
+                check_assignment(self.session, given.data_type(), column, FieldOrder::Name)?;
+            }
+        }
         let names = input.columns.iter().map(|field| field.name().clone()).collect();
-        let input = self.in_columns_of(&table, self.guard_casts(input, &merged.mismatches)?, names, &[])?;
+        if !write.casts_values || merged.mismatches.is_empty() {
+            let input = self.in_columns_of(&table, self.guard_casts(input, &merged.mismatches)?, names, &[])?;
+            return Ok((table, input));
+        }
+        let mut input = self.in_columns_of(&table, input.plan, names, &[])?;
+        input.plan = cast_nested(self.context, input.plan, &input.columns, FieldOrder::Name)?;
         Ok((table, input))
     }
 
@@ -210,7 +222,11 @@ impl Writing<'_> {
     fn merge_by_name(&self, table: &Snapshot, input: &Input, write: &TableWrite) -> Result<MergedSchema> {
         let evolves = self.evolves(write);
         let by_feature = evolves.then(|| self.session.type_widening());
-        MergedSchema::new(table, &input.columns, Widening { small_integers: evolves, by_feature })
+        MergedSchema::new(
+            table,
+            &input.columns,
+            Widening { small_integers: evolves && !write.casts_values, by_feature },
+        )
     }
 
     /// Rows whose values belong to the columns `names`, with all columns of the table. Generated ones are computed.

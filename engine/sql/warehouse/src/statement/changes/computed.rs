@@ -55,7 +55,10 @@ impl RowChange {
                     let stored = as_stored(tree, value, column.data_type(), fields);
                     tree[id] = tree[stored].clone();
                 }
-                assignments.push((vec![name.to_owned()], formula));
+                // A generated column has the type of its formula, and a default need not.
+                let column = find(columns, name).filter(|_| table.default_expression(name).is_some());
+                let value = column.map_or(formula, |column| as_stored(tree, formula, column.data_type(), &[]));
+                assignments.push((vec![name.to_owned()], value));
             }
         }
         Ok(self)
@@ -117,6 +120,7 @@ impl RowChange {
                         continue;
                     }
                     value = add_formula(&mut self.tree, table.default_expression(column.name()).unwrap_or("NULL"))?;
+                    value = as_stored(&mut self.tree, value, column.data_type(), &[]);
                 }
                 assignments.push((path, value));
             }
