@@ -167,7 +167,7 @@ impl Modes {
     }
 
     fn selection(&self, values: &ArrayRef, filter: Option<&BooleanArray>) -> Option<NullBuffer> {
-        selection(filter, Some(values).filter(|_| !self.choice.counts_nulls()))
+        selection(filter, (!self.choice.counts_nulls()).then_some(values))
     }
 
     fn all(&self, GroupedCounts { offsets, values, counts }: &GroupedCounts) -> Result<ArrayRef> {
