@@ -39,11 +39,12 @@ fn of_fields(fields: &Fields, mut packed: impl FnMut(&FieldRef) -> Option<Metada
     let field = |field: &FieldRef| {
         let mut own = packed(field);
         let children = own.as_mut().map(take_children).unwrap_or_default();
+        let verbatim = field.metadata().get(COLUMN_METADATA).filter(|_| children.is_empty());
         kinds::StructField {
             name: field.name().clone(),
             data_type: Some(of_annotated_field(field, children)),
             nullable: field.is_nullable(),
-            metadata: own.map(|own| Value::Object(own).to_string()),
+            metadata: verbatim.cloned().or_else(|| own.map(|own| Value::Object(own).to_string())),
         }
     };
     Kind::Struct(kinds::Struct { fields: fields.iter().map(field).collect(), ..kinds::Struct::default() })
