@@ -5,7 +5,7 @@
 use arrow::array::{Array, AsArray, StringArray, StringViewArray};
 use arrow::datatypes::{ArrowPrimitiveType, DataType, Date32Type, Int8Type, Int16Type, Int32Type, Int64Type};
 
-use crate::INLINE_BYTES;
+use crate::{INLINE_BYTES, prefetch};
 
 const REGISTERS: usize = 64;
 /// A register is written as the letter at its value.
@@ -92,6 +92,7 @@ impl Sketch {
         let length = |view: u128| usize::try_from(view & 0xffff_ffff).unwrap_or(0);
         let is_short = views.iter().map(|view| length(*view)).sum::<usize>() <= column.len() * LONG_TEXT_BYTES;
         if is_short {
+            prefetch::load_strings(column, 0..column.len());
             self.take_rows(column, |row| match views.get(row).copied().unwrap_or(0) {
                 view if length(view) <= INLINE_BYTES => folded(&view.to_le_bytes(), 4, length(view)),
                 view => folded(column.value(row).as_bytes(), 0, length(view)),

@@ -14,6 +14,7 @@ use hashbrown::hash_table::Entry;
 use hashbrown::{DefaultHashBuilder, HashTable};
 
 use crate::group_lists::{group_offsets, total};
+use crate::pair_table::{PairTable, Slot};
 
 /// The pairs of a group and a value so far.
 #[derive(Debug, Default)]
@@ -24,7 +25,7 @@ pub struct ValueCounts {
     bytes: Vec<u8>,
     /// Where each value ends in `bytes`.
     ends: Vec<usize>,
-    pairs: HashTable<Pair>,
+    pairs: PairTable<Pair>,
     /// The bytes of each value, once for each group that has it.
     pair_bytes: usize,
 }
@@ -33,7 +34,18 @@ pub struct ValueCounts {
 struct Pair {
     group: u32,
     value: u32,
+    /// Above zero.
     count: i64,
+}
+
+impl Slot for Pair {
+    fn is_vacant(&self) -> bool {
+        self.count == 0
+    }
+
+    fn key(&self) -> (u32, u64) {
+        (self.group, self.value.into())
+    }
 }
 
 /// Values group by group, in the order in which any group had them first.
@@ -77,7 +89,7 @@ impl ValueCounts {
 
     /// The memory that it takes.
     pub fn bytes(&self) -> usize {
-        let tables = self.values.allocation_size() + self.pairs.allocation_size();
+        let tables = self.values.allocation_size() + self.pairs.bytes();
         tables + self.bytes.capacity() + self.ends.capacity() * size_of::<usize>()
     }
 
@@ -100,7 +112,7 @@ impl ValueCounts {
     pub fn by_group(&self, count: usize) -> Result<GroupedCounts, ArrowError> {
         let (offsets, mut next) = group_offsets(self.pairs.iter().map(|pair| pair.group as usize), count)?;
         let mut pairs = vec![Pair::default(); total(&offsets)];
-        for pair in &self.pairs {
+        for pair in self.pairs.iter() {
             if let Some(at) = next.get_mut(pair.group as usize) {
                 (pairs[*at], *at) = (*pair, *at + 1);
             }
@@ -138,24 +150,20 @@ impl ValueCounts {
         counts: Option<&[i64]>,
     ) -> Result<Vec<usize>, ArrowError> {
         // Two loops, so that each can wait for several places of its table at once.
-        let mut pairs = Vec::with_capacity(groups.len());
+        let (mut rows, mut pairs) = (Vec::with_capacity(groups.len()), Vec::with_capacity(groups.len()));
         for row in (0..groups.len()).filter(|row| selection.is_none_or(|selection| selection.is_valid(*row))) {
             let count = counts.map_or(1, |counts| counts[row]);
-            pairs.push((row, Pair { group: narrow(groups[row])?, value: self.intern(value(row))?, count }));
-        }
-        let hash = |pair: &Pair| self.hasher.hash_one(u64::from(pair.group) << 32 | u64::from(pair.value));
-        let mut new = Vec::new();
-        for (row, pair) in pairs {
-            let is_same = |known: &Pair| known.group == pair.group && known.value == pair.value;
-            match self.pairs.entry(hash(&pair), is_same, hash) {
-                Entry::Occupied(mut known) => known.get_mut().count += pair.count,
-                Entry::Vacant(place) => {
-                    place.insert(pair);
-                    self.pair_bytes += value(row).len();
-                    new.push(row);
-                }
+            if count > 0 {
+                pairs.push(Pair { group: narrow(groups[row])?, value: self.intern(value(row))?, count });
+                rows.push(row);
             }
         }
+        let mut new = Vec::new();
+        self.pairs.add(&pairs, |at, known| match known {
+            Some(known) => known.count += pairs[at].count,
+            None => new.push(rows[at]),
+        });
+        self.pair_bytes += new.iter().map(|row| value(*row).len()).sum::<usize>();
         Ok(new)
     }
 

@@ -8,6 +8,7 @@ mod aggregator;
 mod batched;
 mod buckets;
 mod choices;
+mod distinct_integers;
 mod lists;
 mod sorted_lists;
 mod table;

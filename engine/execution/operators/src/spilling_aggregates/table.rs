@@ -14,6 +14,7 @@ use datafusion::physical_plan::aggregates::{AggregateExec, AggregateMode, aggreg
 
 use super::batched::BatchedAdapter;
 use super::choices::ChoiceAccumulator;
+use super::distinct_integers::DistinctIntegers;
 use super::lists::ListAccumulator;
 use super::sorted_lists::SortedLists;
 use crate::group_keys::Keys;
@@ -194,7 +195,10 @@ fn create_accumulator(plan: &AggregateExec, call: &Arc<AggregateFunctionExpr>) -
     }
     // For one group the plain accumulators are faster.
     if call.groups_accumulator_supported() && !plan.group_expr().is_true_no_grouping() {
-        return call.create_groups_accumulator();
+        return match DistinctIntegers::try_new(call)? {
+            Some(own) => Ok(Box::new(own)),
+            None => call.create_groups_accumulator(),
+        };
     }
     Ok(Box::new(BatchedAdapter::new(Arc::clone(call))?))
 }
