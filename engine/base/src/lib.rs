@@ -27,6 +27,7 @@ pub mod memory;
 pub mod missing_columns;
 pub mod ml_vector;
 pub mod moment;
+pub mod nanoseconds;
 pub mod nested;
 pub mod new_rows;
 pub mod older_versions;
@@ -55,4 +56,5 @@ pub mod zone;
 pub use lake_proto::ErrorCode;
 
 pub use error::{EngineError, Result};
+pub use lake_kernels::nans::canonical_nans;
 pub use lake_kernels::numerals::plain_decimals;

@@ -35,6 +35,7 @@ use lake_engine_base::field_metadata;
 use lake_engine_base::parquet_file::{SPARK_SCHEMA, correct_footer, with_canonical_nans};
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_optimizer::workarounds::lossy_casts;
+use lake_engine_optimizer::workarounds::nanoseconds::NanosecondAdapterFactory;
 use lake_engine_optimizer::workarounds::old_dates::OldDates;
 use lake_engine_stores::requests::{MAX_SMALL_FILE_BYTES, Requests, slice_of};
 use lake_proto::ErrorClass;
@@ -307,7 +308,7 @@ pub(super) async fn read(
         Some(origin) => Arc::new(LosslessAdapterFactory { origin, file_name: read.file.name.clone() }),
         None => Arc::new(DefaultPhysicalExprAdapterFactory),
     };
-    let dates = OldDates { inner, known: None };
+    let dates = OldDates { inner: Arc::new(NanosecondAdapterFactory(inner)), known: None };
     // The URL only has to be one that every session knows: the bytes come through the factory's store.
     let config = FileScanConfigBuilder::new(ObjectStoreUrl::local_filesystem(), Arc::new(source))
         .with_file_group(FileGroup::new(vec![partitioned]))

@@ -24,6 +24,7 @@ use lake_engine_base::error::damage;
 use lake_engine_base::parquet_file::with_canonical_nans;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_engine_optimizer::workarounds::lossy_casts;
+use lake_engine_optimizer::workarounds::nanoseconds::NanosecondAdapterFactory;
 use lake_engine_optimizer::workarounds::old_dates::{Julian, OldDates};
 use lake_engine_stores::Stores;
 use lake_proto::ErrorClass;
@@ -229,7 +230,8 @@ impl Reader {
             source = source.with_predicate(predicate);
         }
         let source: Arc<dyn FileSource> = Arc::new(source);
-        let inner = Arc::new(FileFields { by_id: self.layout.mapping == Mapping::Id });
+        let inner =
+            Arc::new(NanosecondAdapterFactory(Arc::new(FileFields { by_id: self.layout.mapping == Mapping::Id })));
         // The URL is never resolved: the reader factory has the store. This one is always registered.
         let config = FileScanConfigBuilder::new(ObjectStoreUrl::local_filesystem(), source)
             .with_file_group(FileGroup::new(files))

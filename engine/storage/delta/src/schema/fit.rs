@@ -7,6 +7,7 @@ use arrow::buffer::NullBuffer;
 use arrow::compute::{CastOptions, cast_with_options};
 use arrow::datatypes::{DataType, Field, FieldRef, Fields};
 use arrow::util::display::{FormatOptions, array_value_to_string};
+use lake_engine_base::nanoseconds::floor_nanoseconds;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::variant::{self, variant_type};
 use lake_engine_base::{EngineError, ErrorCode, Result};
@@ -40,6 +41,7 @@ pub(crate) fn fit(array: &ArrayRef, to: &DataType, path: &str) -> Result<ArrayRe
             fit(&plain, to, path)
         }
         (DataType::Map(_, _), DataType::Map(entries, sorted)) => fit_map(array.as_map(), entries, *sorted, path),
+        (_, DataType::Timestamp(..)) => cast(&floor_nanoseconds(array)?, to, path),
         _ => cast(array, to, path),
     }
 }

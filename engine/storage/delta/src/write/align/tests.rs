@@ -104,7 +104,10 @@ fn nested_columns_are_matched_by_field_name() {
 fn times_lose_what_delta_does_not_keep_and_never_change_their_zone_unseen() {
     let time = |unit, zone: Option<&str>| schema(&[("t", DataType::Timestamp(unit, zone.map(Into::into)))]);
     let (nanos, micros) = (TimeUnit::Nanosecond, TimeUnit::Microsecond);
-    Alignment::new(&time(nanos, None), &time(micros, None), &[], &[]).unwrap();
+    let alignment = Alignment::new(&time(nanos, None), &time(micros, None), &[], &[]).unwrap();
+    let times: ArrayRef = Arc::new(arrow::array::TimestampNanosecondArray::from(vec![-1, 1_999]));
+    let stored = alignment.align(&RecordBatch::try_from_iter([("t", times)]).unwrap()).unwrap();
+    assert_eq!(stored.column(0).to_data().buffer::<i64>(0), [-1, 1]);
     for zone in ["UTC", "+00:00", "Europe/Berlin"] {
         Alignment::new(&time(nanos, Some(zone)), &time(micros, Some("UTC")), &[], &[]).unwrap();
     }
