@@ -5,8 +5,7 @@
 
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, ArrowPrimitiveType, AsArray};
-use arrow::datatypes::{DataType, FieldRef, Float32Type, Float64Type};
+use arrow::datatypes::{DataType, FieldRef};
 use datafusion::common::config::ConfigOptions;
 use datafusion::common::tree_node::{Transformed, TreeNode as _};
 use datafusion::common::utils::take_function_args;
@@ -17,6 +16,7 @@ use datafusion::logical_expr::{
     BinaryExpr, ColumnarValue, Expr, ExprSchemable, Operator, ReturnFieldArgs, ScalarFunctionArgs, ScalarUDF,
     ScalarUDFImpl, Signature, Volatility,
 };
+use lake_engine_base::canonical_nans;
 
 pub(crate) const NAME: &str = "lake_normalize_nan";
 
@@ -149,23 +149,6 @@ impl ScalarUDFImpl for NormalizeNan {
     fn invoke_with_args(&self, arguments: ScalarFunctionArgs) -> Result<ColumnarValue> {
         let [value] = take_function_args(NAME, arguments.args)?;
         let values = value.into_array(arguments.number_rows)?;
-        Ok(ColumnarValue::Array(match values.data_type() {
-            DataType::Float32 => replace_nans::<Float32Type>(values, f32::is_nan, f32::NAN),
-            DataType::Float64 => replace_nans::<Float64Type>(values, f64::is_nan, f64::NAN),
-            _ => values,
-        }))
+        Ok(ColumnarValue::Array(canonical_nans(&values).unwrap_or(values)))
     }
-}
-
-/// A batch without NaN is not copied. The search has no early exit, so that it is vectorized.
-fn replace_nans<T: ArrowPrimitiveType>(
-    values: ArrayRef,
-    is_nan: impl Fn(T::Native) -> bool,
-    nan: T::Native,
-) -> ArrayRef {
-    let numbers = values.as_primitive::<T>();
-    if !numbers.values().iter().fold(false, |has_nan, number| has_nan | is_nan(*number)) {
-        return values;
-    }
-    Arc::new(numbers.unary::<_, T>(|number| if is_nan(number) { nan } else { number }))
 }
