@@ -2,11 +2,13 @@
 import pyspark
 import pytest
 from pyspark.errors import PySparkException
+from pyspark.sql import functions as F
 
 CASTS_BY_DEFAULT = not pyspark.__version__.startswith("3.")
 SETTING = "spark.databricks.delta.dml.insert.dfByName.allowImplicitCasts"
 WRITES = {"saveAsTable": lambda frame: frame.write.saveAsTable("t", "delta", "append"),
           "append": lambda frame: frame.writeTo("t").append(),
+          "overwrite": lambda frame: frame.writeTo("t").overwrite(F.lit(True)),
           "overwritePartitions": lambda frame: frame.writeTo("t").overwritePartitions()}
 
 

@@ -132,7 +132,7 @@ def test_a_checkpoint_of_spark_is_refused(shared_spark, tmp_path):
 
 @pytest.mark.parametrize("kind", ["delta", "parquet"])
 def test_a_strict_assignment_takes_only_types_that_fit(spark, tmp_path, kind):
-    """The verdicts are those of Spark 4.2."""
+    """The verdicts are those of Spark 4.2, which for Parquet has another condition, and also refuses the untyped NULL."""
     spark.sql(f"CREATE TABLE t (i INT, l BIGINT, s STRING, d DATE, m DECIMAL(5,2), f FLOAT, ts TIMESTAMP, a ARRAY<INT>) USING {kind} LOCATION '{tmp_path}/t'")
     spark.conf.set("spark.sql.storeAssignmentPolicy", "STRICT")
     refused = [("i", "1.7"), ("i", "1L"), ("i", "'1'"), ("d", "timestamp'2020-01-01'"), ("m", "1"), ("m", "1.234"), ("f", "1.5D"),
