@@ -16,6 +16,7 @@ from grpc_status import rpc_status
 from pyspark.errors import PySparkRuntimeError
 from pyspark.sql.connect import proto
 from pyspark.sql.connect.client import SparkConnectClient
+from pyspark.sql.connect.plan import LogicalPlan
 
 from lake_spark import intervals, user_types, wire
 from lake_spark.errors import add_classic_class, add_condition
@@ -37,6 +38,9 @@ class Client(SparkConnectClient):
         super().__init__(url, channel_options=CHANNEL_OPTIONS, retry_policy={"max_retries": 0}, use_reattachable_execute=False)
         if hasattr(self, "set_retry_policies"):
             self.set_retry_policies([])
+        # By this number the gateway knows which steps were made before a change of the time zone or the ANSI mode.
+        headers = self._builder.metadata
+        vars(self._builder)["metadata"] = lambda: [*headers(), ("lake-next-plan-id", str(LogicalPlan._nextPlanId))]
         self._gateway, self._context_settings, self._tracker = gateway, context_settings, tracker
         self._process_id = os.getpid()
         # What the program has set, without the defaults of the gateway.

@@ -68,6 +68,9 @@ fn with_defaults(config: SessionConfig, cores: usize) -> SessionConfig {
         .set_usize("datafusion.execution.max_spill_file_size_bytes", 1)
         // Without one, `TIMESTAMP WITH TIME ZONE` would be a wall-clock time.
         .set_str("datafusion.execution.time_zone", "UTC")
+        // Only Spark's functions use this option, and without ANSI mode plans call other functions. It holds in every language,
+        // because any query may read a view in Spark's SQL.
+        .set_bool("datafusion.execution.enable_ansi_mode", true)
         // So that an error in a query has its place.
         .set_bool("datafusion.sql_parser.collect_spans", true)
         // `x IS TRUE` and its like are never NULL, but the physical plan says that they may be if `x` may. The check takes that

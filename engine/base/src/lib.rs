@@ -52,6 +52,7 @@ pub mod volatile;
 pub mod wire_node;
 pub mod worklist;
 pub mod zone;
+pub mod zoned_function;
 
 pub use lake_proto::ErrorCode;
 

@@ -126,8 +126,20 @@ pub fn only_input(node: &str, inputs: &[Arc<dyn ExecutionPlan>]) -> Result<Arc<d
 /// # Errors
 /// `internal` when a node has no encoding; `invalid-job` for a plan that is too deep.
 pub fn encode_plan(plan: &Arc<dyn ExecutionPlan>, codec: &dyn PhysicalExtensionCodec) -> crate::Result<Vec<u8>> {
+    encode_plan_in_zone(plan, codec, None)
+}
+
+/// The same for a query that is decoded with `query_zone` as its time zone. Its views may have been planned in others.
+///
+/// # Errors
+/// As [`encode_plan`].
+pub fn encode_plan_in_zone(
+    plan: &Arc<dyn ExecutionPlan>,
+    codec: &dyn PhysicalExtensionCodec,
+    query_zone: Option<&str>,
+) -> crate::Result<Vec<u8>> {
     let plan = plan.clone().transform_up(separate_series_projection)?.data;
-    Ok(segments::encode(&plan, codec)?)
+    Ok(segments::encode(&plan, codec, query_zone)?)
 }
 
 /// DataFusion encodes `range()` without its projection, so one whose column is not read would fail after decoding.

@@ -30,6 +30,7 @@ use lake_job::Language;
 use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::KeyValue;
 use lake_spark_proto::config_request::operation::OpType;
+use lake_syntax::FrameSettings;
 use parking_lot::{Mutex, MutexGuard};
 use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::Instant;
@@ -46,7 +47,7 @@ use super::pipelines::{Graph, Stream};
 use super::python_function::Function;
 use super::record::View;
 use super::records::Stored;
-use super::settings::{ANSI, MAP_KEYS, Settings, TIME_ZONE};
+use super::settings::{ANSI, MAP_KEYS, Settings, SettingsHistory, TIME_ZONE};
 use super::streams::Queries;
 use crate::catalog_aliases::CatalogAliases;
 
@@ -73,6 +74,7 @@ pub(super) struct Client {
     /// `spark.sql(…)` has a query checked, and the next call asks for its rows.
     checked: Mutex<Option<Checked>>,
     settings: Mutex<Settings>,
+    pub(super) settings_history: Mutex<SettingsHistory>,
     kept: Mutex<BTreeMap<String, Bytes>>,
     /// Temporary views, with the rows of the client that they read.
     views: Mutex<BTreeMap<String, Vec<Lent>>>,
@@ -143,6 +145,7 @@ impl Client {
             } else {
                 Settings::default()
             }),
+            settings_history: Mutex::default(),
             kept: Mutex::default(),
             views: Mutex::default(),
             sources: Mutex::default(),
@@ -229,8 +232,16 @@ impl Client {
             return Err(Fault { code: "setting".to_owned(), ..Fault::from(error) });
         }
         self.session.set_spark_settings(changed.for_engine());
+        if changed.for_frame() != settings.for_frame() {
+            self.settings_history.lock().close(settings.for_frame());
+        }
         *settings = changed;
         Ok(answer)
+    }
+
+    /// Those of a step that is made now.
+    pub(super) fn frame_settings(&self) -> FrameSettings {
+        self.settings().for_frame()
     }
 
     /// Gives the engine those of its settings that differ.

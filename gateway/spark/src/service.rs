@@ -34,6 +34,7 @@ use super::operation::Operation;
 use super::parcels::Parcels;
 use super::problem::{refusal, unknown_handle, unsupported};
 use super::sessions::Sessions;
+use super::settings::NEXT_PLAN_ID;
 use super::{analysis, answers, pipelines, streams};
 
 /// What a client may send ahead of a query at once.
@@ -76,7 +77,11 @@ impl Service {
         caller.slot.set_logged_in();
         let branch =
             lake_gateway_base::branch::from_headers(&caller.metadata).map_err(|error| refusal(&error.into()))?;
-        Box::pin(self.sessions.client(user, session.to_owned(), observed, branch)).await
+        let client = Box::pin(self.sessions.client(user, session.to_owned(), observed, branch)).await?;
+        if let Some(id) = caller.metadata.get(NEXT_PLAN_ID).and_then(|id| id.to_str().ok()?.parse().ok()) {
+            client.settings_history.lock().advance(id);
+        }
+        Ok(client)
     }
 }
 

@@ -1,7 +1,9 @@
 //! The settings of a client. Pure.
 //!
 //! `table` has all keys with their defaults and verdicts, `verdict` looks them up, and `commands` reads `SET`, `RESET` and `${…}`.
+//! `history` has those of earlier steps of data frames.
 
+mod history;
 mod table;
 mod variables;
 mod verdict;
@@ -15,7 +17,9 @@ use lake_proto::{ErrorClass, Fault};
 use lake_spark_proto::KeyValue;
 use lake_spark_proto::config_request::operation::OpType;
 use lake_spark_proto::config_request::{Set, Unset};
+use lake_syntax::FrameSettings;
 
+pub(crate) use self::history::{NEXT_PLAN_ID, SettingsHistory};
 pub use self::table::SETTINGS;
 pub(crate) use self::variables::Variables;
 pub use self::verdict::{EVERY_STATEMENT, OLD_DATES, PATH_WITHOUT_SCHEME, SPELLING, Setting, SettingRow, Verdict};
@@ -97,6 +101,11 @@ impl Settings {
 
     pub(super) fn allows_implicit_casts(&self) -> bool {
         self.get(IMPLICIT_CASTS).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
+    }
+
+    pub(super) fn for_frame(&self) -> FrameSettings {
+        let is_ansi = self.get(ANSI).is_none_or(|value| value.trim().eq_ignore_ascii_case("true"));
+        FrameSettings { time_zone: self.get(TIME_ZONE).unwrap_or("UTC").to_owned(), is_ansi }
     }
 
     /// SQL of the client, with its strings as the engine reads them.

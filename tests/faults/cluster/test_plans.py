@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import duckdb
+import psycopg
 import pyarrow
 import pytest
 from deltalake import DeltaTable, write_deltalake
@@ -226,6 +227,21 @@ def test_a_function_below_a_shuffle_gets_all_rows_in_order(lake: Lake) -> None:
         rows = spark.sql(FACTS).orderBy("id").coalesce(1)
         found = rows.mapInArrow(summary, "n long, is_sorted boolean").distinct().collect()
     assert found == lake.oracle.sql(f"SELECT count(*), true FROM {FACTS}").fetchall()
+
+
+def test_a_view_keeps_its_zone_and_its_mode_for_a_reader_in_another_language(lake: Lake) -> None:
+    folder, options = lake.project.folder, ["--master", lake.cluster.url, "--cluster-above=0"]
+    with (
+        processes.Gateway(folder / "views", folder / "warehouse", *options, programs=PROGRAMS) as gateway,
+        SparkSession.builder.remote(f"sc://{gateway.ports['connect']}").create() as spark,
+        psycopg.connect(f"postgresql://reader@{gateway.ports['postgres']}/lake", autocommit=True) as reader,
+    ):
+        spark.conf.set("spark.sql.session.timeZone", "Asia/Tokyo")
+        columns = "hour(timestamp_seconds(id % 60)) AS h, pmod(id, k) AS rest"
+        spark.sql(f"CREATE VIEW raw.tokyo AS SELECT {columns} FROM raw.facts")
+        assert reader.execute("SELECT DISTINCT h FROM raw.tokyo").fetchall() == [(9,)]
+        with pytest.raises(psycopg.errors.DivisionByZero):
+            reader.execute("SELECT max(rest) FROM raw.tokyo")
 
 
 def test_sorted_strings_are_sent_once(lake: Lake) -> None:

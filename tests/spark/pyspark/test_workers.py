@@ -115,6 +115,17 @@ def kill_worker_once(folder, victims):
     return kill
 
 
+def test_a_view_and_a_step_keep_their_time_zone(spark, orders, tmp_path):
+    columns = ["hour(timestamp_seconds(id)) AS h", "string(timestamp_seconds(id)) AS s"]
+    spark.conf.set("spark.sql.session.timeZone", "Asia/Tokyo")
+    spark.sql(f"CREATE VIEW tokyo AS SELECT {', '.join(columns)} FROM delta.`{tmp_path}/orders`")
+    step = orders.selectExpr(*columns)
+    spark.conf.set("spark.sql.session.timeZone", "UTC")
+    for frame in (spark.table("tokyo"), step):
+        found = frame.groupBy("h").agg(F.min("s"), F.hour(F.min(F.timestamp_seconds("h"))))
+        assert sorted(found.collect()) == [(9, "1970-01-01 09:00:00", 0), (10, "1970-01-01 10:00:00", 0)]
+
+
 @pytest.mark.parametrize("settings", [{"spark.executorEnv.UNIT": "kg"}])
 def test_functions_have_the_files_and_variables_of_their_program(spark, orders, cluster, tmp_path):
     context = spark.sparkContext

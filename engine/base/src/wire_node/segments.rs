@@ -25,6 +25,7 @@ use lake_proto::ErrorCode;
 use prost::Message;
 
 use crate::EngineError;
+use crate::zoned_function::bind_planned_call;
 
 /// Operators and expressions inside each other. Masters and workers walk them by recursion.
 const MAX_DEPTH: usize = 2_000;
@@ -42,8 +43,12 @@ struct Segments {
     exprs: Vec<PhysicalExprNode>,
 }
 
-pub(super) fn encode(plan: &Arc<dyn ExecutionPlan>, codec: &dyn PhysicalExtensionCodec) -> Result<Vec<u8>> {
-    let converter = Converter::default();
+pub(super) fn encode(
+    plan: &Arc<dyn ExecutionPlan>,
+    codec: &dyn PhysicalExtensionCodec,
+    query_zone: Option<&str>,
+) -> Result<Vec<u8>> {
+    let converter = Converter { query_zone: query_zone.map(str::to_owned), ..Converter::default() };
     let root = converter.execution_plan_to_proto(plan, codec)?;
     let mut segments = converter.segments.into_inner();
     segments.plans.push(root);
@@ -73,6 +78,8 @@ struct Converter {
     depth: Cell<usize>,
     /// Ballista encodes the keys of a shuffle again, without this converter. One that is too deep must fail before it runs.
     is_in_shuffle: Cell<bool>,
+    /// Calls in another time zone take theirs along.
+    query_zone: Option<String>,
 }
 
 impl Converter {
@@ -132,6 +139,9 @@ impl PhysicalProtoConverterExtension for Converter {
         expr: &Arc<dyn PhysicalExpr>,
         codec: &dyn PhysicalExtensionCodec,
     ) -> Result<PhysicalExprNode> {
+        let zoned =
+            self.query_zone.as_deref().map(|zone| bind_planned_call(expr.as_ref(), zone)).transpose()?.flatten();
+        let expr = zoned.as_ref().unwrap_or(expr);
         let proto = self.nested(|| serialize_physical_expr_with_converter(expr, codec, self))?;
         if !self.is_at_cut() || self.is_in_shuffle.get() || expr.children().is_empty() {
             return Ok(proto);

@@ -1,7 +1,7 @@
 //! Our plan nodes to bytes and back; composed with Ballista's codec, ours first. Pure.
 //!
 //! Traps: the composed codec reuses one buffer for all attempts, so a node that is not ours must be refused before
-//! anything is written; nothing is written for a function that is not in Python, so that it is found by name.
+//! anything is written; nothing is written for a function that is found by its name alone.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -17,8 +17,9 @@ use datafusion_proto::physical_plan::{
     ComposedPhysicalExtensionCodec, PhysicalExtensionCodec, PhysicalProtoConverterExtension,
 };
 use lake_engine_base::sink::SinkExec;
-use lake_engine_base::wire_node::{Expressions, WireNode, is_decodable};
+use lake_engine_base::wire_node::{Expressions, WireNode, encode_plan_in_zone, is_decodable};
 pub use lake_engine_base::wire_node::{decode_plan, encode_plan};
+use lake_engine_base::zoned_function::ZonedFunction;
 use lake_engine_base::{EngineError, ErrorCode};
 use lake_engine_connectors::export::{DatabaseWrite, FolderWrite};
 use lake_engine_delta::{DeltaFilesScanExec, DeltaWriteExec};
@@ -31,15 +32,18 @@ use lake_engine_operators::python::{Called, PythonMapExec, Task};
 use lake_engine_operators::ranges::RangeExec;
 use lake_engine_postgres::PostgresScanExec;
 
+use crate::functions::scalar_function;
 use crate::planning::recursion::MAX_CARRIED_BYTES;
 use crate::row_files::{RowFilesScanExec, RowFilesWrite};
 use crate::security_barrier::SecurityBarrierExec;
 use crate::subplan_exec::SubplanExec;
 
 /// Version of the bytes; checked when a worker registers and when a driver submits a query.
-pub const VERSION: u32 = 25;
+pub const VERSION: u32 = 26;
 
 const MAGIC: &[u8; 4] = b"LAKE";
+/// Stands before the time zone of a function. Those in Python do not begin like this: protobuf has no field 0.
+const ZONE_PREFIX: &[u8] = b"\0zone";
 
 /// The list of our nodes, in one place: what is not here does not travel.
 macro_rules! wire_nodes {
@@ -95,11 +99,14 @@ pub fn of_task(python: Option<Task>) -> Arc<dyn PhysicalExtensionCodec> {
     ]))
 }
 
-/// The bytes of a whole query for a master.
+/// The bytes of a whole query for a master, which gets `time_zone` among its settings.
 ///
 /// # Errors
 /// `invalid-job` for a query that runs only in one process; as [`encode_plan`].
-pub(crate) fn encode_query(plan: &Arc<dyn ExecutionPlan>) -> lake_engine_base::Result<Vec<u8>> {
+pub(crate) fn encode_query(
+    plan: &Arc<dyn ExecutionPlan>,
+    time_zone: Option<&str>,
+) -> lake_engine_base::Result<Vec<u8>> {
     let refusal = |problem: &str| {
         let message =
             format!("{problem}, which a cluster cannot run: write a part of it to a table, or run it in one process");
@@ -111,7 +118,7 @@ pub(crate) fn encode_query(plan: &Arc<dyn ExecutionPlan>) -> lake_engine_base::R
             MAX_CARRIED_BYTES >> 20
         )));
     }
-    let bytes = encode_plan(plan, codec().as_ref())?;
+    let bytes = encode_plan_in_zone(plan, codec().as_ref(), time_zone)?;
     if !is_decodable(&bytes) {
         return Err(refusal(
             "the query has a type, or a key of a join or window, that is nested about 30 or more levels deep",
@@ -156,8 +163,13 @@ impl PhysicalExtensionCodec for LakeCodec {
     }
 
     fn try_decode_udf(&self, name: &str, buf: &[u8]) -> Result<Arc<ScalarUDF>> {
+        let unknown = || DataFusionError::NotImplemented(format!("this process has no scalar function {name}"));
         if buf.is_empty() {
-            return Err(DataFusionError::NotImplemented(format!("this process has no scalar function {name}")));
+            return Err(unknown());
+        }
+        if let Some(zone) = buf.strip_prefix(ZONE_PREFIX) {
+            let function = scalar_function(name).ok_or_else(unknown)?;
+            return Ok(Arc::new(ScalarUDF::from(ZonedFunction::new(function, String::from_utf8_lossy(zone).into()))));
         }
         Ok(Arc::new(ScalarUDF::from(Called::from_bytes(name, buf, self.python.as_ref())?)))
     }
@@ -165,6 +177,8 @@ impl PhysicalExtensionCodec for LakeCodec {
     fn try_encode_udf(&self, node: &ScalarUDF, buf: &mut Vec<u8>) -> Result<()> {
         if let Some(called) = node.inner().downcast_ref::<Called>() {
             buf.extend_from_slice(&called.to_bytes()?);
+        } else if let Some(zoned) = node.inner().downcast_ref::<ZonedFunction>() {
+            buf.extend_from_slice(&[ZONE_PREFIX, zoned.zone().as_bytes()].concat());
         }
         Ok(())
     }

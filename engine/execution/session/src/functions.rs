@@ -4,6 +4,7 @@ use std::sync::{Arc, LazyLock};
 
 use ballista_core::registry::BallistaFunctionRegistry;
 use datafusion::functions_nested::all_default_nested_functions;
+use datafusion::logical_expr::ScalarUDF;
 use lake_engine_base::{curve, large_values};
 use lake_engine_kafka::spark::avro_functions;
 use lake_engine_models as models;
@@ -15,15 +16,20 @@ use lake_engine_optimizer::workarounds::{
 };
 use lake_engine_sql::{overflow, replace_statistic, spark};
 
+static ALL: LazyLock<BallistaFunctionRegistry> = LazyLock::new(create_all);
+
 /// By their names in plans. Every process that decodes plans must know them.
 pub fn functions() -> BallistaFunctionRegistry {
-    static ALL: LazyLock<BallistaFunctionRegistry> = LazyLock::new(create_all);
     BallistaFunctionRegistry {
         scalar_functions: ALL.scalar_functions.clone(),
         higher_order_functions: ALL.higher_order_functions.clone(),
         aggregate_functions: ALL.aggregate_functions.clone(),
         window_functions: ALL.window_functions.clone(),
     }
+}
+
+pub(crate) fn scalar_function(name: &str) -> Option<Arc<ScalarUDF>> {
+    ALL.scalar_functions.get(name).cloned()
 }
 
 fn create_all() -> BallistaFunctionRegistry {

@@ -33,7 +33,7 @@ const OPERATORS: [(Operator, &str); 5] = [
     (Operator::Divide, "legacy_divide"),
     (Operator::Modulo, "legacy_remainder"),
 ];
-const CAST: &str = "legacy_cast";
+const CAST: &str = lake_engine_base::zoned_function::LEGACY_CAST;
 
 /// DataFusion's defaults, in which ANSI mode is off.
 static WITHOUT_ANSI: LazyLock<Arc<ConfigOptions>> = LazyLock::new(Arc::default);

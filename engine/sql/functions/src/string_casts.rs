@@ -20,6 +20,7 @@ use datafusion::logical_expr::{
     TypeSignature, Volatility, cast as cast_expr, lit,
 };
 use lake_engine_base::zone::{MICROS_PER_SECOND, Zone, day_of, time_of};
+use lake_engine_base::zoned_function::STRING_CAST;
 use lake_kernels::java_numbers::write_number;
 
 use super::interval_units::Units;
@@ -72,7 +73,7 @@ struct Text {
 
 impl ScalarUDFImpl for Text {
     fn name(&self) -> &str {
-        "lake_text"
+        STRING_CAST
     }
 
     /// As that of a cast: columns keep their names.

@@ -18,6 +18,10 @@ impl Translator<'_> {
     /// The query for the engine to cache, and the data frame that reads it.
     pub(crate) async fn define_cache(&mut self, relation: &Bytes) -> Result<(Query, CachedFrame), Fault> {
         let Translated { plan, description } = self.relation(Some(relation)).await?;
+        // Its trees become parts of later queries, which may have other settings.
+        if let Plan::Frame { settings, .. } = &mut self.tree[plan] {
+            settings.get_or_insert_with(|| self.client.frame_settings());
+        }
         let all = self.with_hidden_columns(plan);
         let schema = self.columns(all).await?;
         let rows = self.transform(all, Transform::ToDf(numbered_names(schema.fields().len())));

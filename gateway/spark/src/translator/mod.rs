@@ -38,7 +38,7 @@ use futures::future::BoxFuture;
 use lake_proto::Fault;
 use lake_spark_proto::relation::RelType;
 use lake_spark_proto::{Relation, RelationCommon};
-use lake_syntax::{self as ast, ExprId, FrameId, Origin, Plan, PlanId, Tree};
+use lake_syntax::{self as ast, ExprId, FrameId, FrameSettings, Origin, Plan, PlanId, Tree};
 
 pub(crate) use self::sources::numbered_names;
 pub(crate) use self::task_layout::ONE_TASK;
@@ -86,6 +86,8 @@ pub(crate) struct Translator<'a> {
     /// Views of streams whose names mean something else at this place.
     hidden_views: Vec<String>,
     step: Step,
+    /// Those of the step at hand, if its action has others. They also hold for the queries that it asks.
+    step_settings: Option<FrameSettings>,
     /// That of the step or expression at hand, and how many expressions it is within.
     origin: Origin,
     depth: usize,
@@ -122,8 +124,19 @@ struct Step {
 }
 
 enum Visit {
-    Enter { relation: Option<Bytes>, is_correlated: bool },
-    Leave { kind: Box<RelType>, step: Step, origin: Origin, first_input: usize },
+    /// `above` are the settings of the step that reads it.
+    Enter {
+        relation: Option<Bytes>,
+        is_correlated: bool,
+        above: FrameSettings,
+    },
+    Leave {
+        kind: Box<RelType>,
+        step: Step,
+        origin: Origin,
+        first_input: usize,
+        settings: Option<FrameSettings>,
+    },
 }
 
 impl<'a> Translator<'a> {
@@ -153,6 +166,7 @@ impl<'a> Translator<'a> {
             row_ids: Vec::new(),
             hidden_views: Vec::new(),
             step: Step::default(),
+            step_settings: None,
             origin: Origin::Unknown,
             depth: 0,
         })
@@ -169,11 +183,13 @@ impl<'a> Translator<'a> {
 
     /// Adds a data frame to the tree. It may have any number of steps, so this does not call itself.
     pub(crate) async fn relation(&mut self, relation: Option<&Bytes>) -> Result<Translated, Fault> {
-        let mut visits = vec![Visit::Enter { relation: relation.cloned(), is_correlated: false }];
+        let (current, outer_settings) = (self.client.frame_settings(), self.step_settings.take());
+        let mut visits =
+            vec![Visit::Enter { relation: relation.cloned(), is_correlated: false, above: current.clone() }];
         let mut done: Vec<Translated> = Vec::new();
         while let Some(visit) = visits.pop() {
             match visit {
-                Visit::Enter { relation, is_correlated } => {
+                Visit::Enter { relation, is_correlated, above } => {
                     let bytes = relation.ok_or_else(empty_frame)?;
                     let Relation { common, rel_type } = decode(&bytes)?;
                     let RelationCommon { plan_id, source_info: line, .. } = common.unwrap_or_default();
@@ -188,13 +204,18 @@ impl<'a> Translator<'a> {
                     if let RelType::WithRelations(query) = kind.as_ref() {
                         self.hidden_views.extend(streams::reference_names(query));
                     }
-                    visits.push(Visit::Leave { kind, step, origin, first_input: done.len() });
+                    let own = plan_id.map_or_else(|| above.clone(), |id| self.find_settings(id, &current));
+                    // A part of the tree may also be asked about without the steps above it.
+                    let settings = (own != current || own != above).then(|| own.clone());
+                    visits.push(Visit::Leave { kind, step, origin, first_input: done.len(), settings });
                     for (relation, is_subquery) in inputs.into_iter().rev() {
-                        visits.push(Visit::Enter { relation, is_correlated: is_correlated || is_subquery });
+                        let is_correlated = is_correlated || is_subquery;
+                        visits.push(Visit::Enter { relation, is_correlated, above: own.clone() });
                     }
                 }
-                Visit::Leave { kind, step, origin, first_input } => {
+                Visit::Leave { kind, step, origin, first_input, settings } => {
                     (self.step, self.origin) = (step, origin);
+                    self.step_settings = settings.clone().filter(|own| *own != current);
                     self.row_ids.clear();
                     if let RelType::WithRelations(query) = kind.as_ref() {
                         self.hidden_views.truncate(self.hidden_views.len() - streams::reference_names(query).count());
@@ -202,17 +223,23 @@ impl<'a> Translator<'a> {
                     let inputs = done.split_off(first_input);
                     let mut frame = Box::pin(self.add_step(&kind, inputs)).await?;
                     if let Some(id) = step.plan_id {
-                        frame.plan = self.plan(Plan::Frame { input: frame.plan, id: FrameId(id) });
+                        frame.plan = self.plan(Plan::Frame { input: frame.plan, id: FrameId(id), settings });
                         self.frames.insert(id, frame.plan);
                     }
                     done.push(frame);
                 }
             }
         }
-        self.origin = Origin::Unknown;
+        (self.origin, self.step_settings) = (Origin::Unknown, outer_settings);
         let frame = done.pop().ok_or_else(empty_frame)?;
         self.check_foreign_columns(frame.plan)?;
         Ok(frame)
+    }
+
+    fn find_settings(&self, plan_id: i64, current: &FrameSettings) -> FrameSettings {
+        let own = self.client.settings_history.lock().find(plan_id).unwrap_or(current).clone();
+        // A sum with another mode than its query is another function, whose state the checkpoint would lack.
+        if self.streams == Streams::MicroBatches { FrameSettings { is_ansi: current.is_ansi, ..own } } else { own }
     }
 
     /// A data frame of the tree as a query.
@@ -241,7 +268,10 @@ impl<'a> Translator<'a> {
     pub(crate) async fn subtree(&mut self, root: PlanId) -> Result<ast::Query, Fault> {
         Box::pin(self.rename_tables()).await?;
         let mut tree = Tree::default();
-        let root = tree.graft_plan(&self.tree, root);
+        let mut root = tree.graft_plan(&self.tree, root);
+        if let (Some(id), settings @ Some(_)) = (self.step.plan_id, self.step_settings.clone()) {
+            root = tree.add_plan(Plan::Frame { input: root, id: FrameId(id), settings }, Origin::Unknown);
+        }
         Ok(ast::Query { tree, root })
     }
 

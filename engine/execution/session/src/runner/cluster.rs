@@ -162,7 +162,7 @@ impl ClusterRunner {
             driver: Some(self.driver.clone()),
             query_id: String::new(),
             label: query.label.clone(),
-            plan: codec::encode_query(&query.plan)?.into(),
+            plan: codec::encode_query(&query.plan, query.config.options().execution.time_zone.as_deref())?.into(),
             codec_version: codec::VERSION,
             settings: settings.into_iter().chain(explicit.0.iter().cloned()).collect(),
             profiles: profiles.into(),

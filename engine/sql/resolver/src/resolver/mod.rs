@@ -12,6 +12,7 @@ mod ctes;
 mod entry;
 mod expressions;
 mod former_names;
+mod frame_settings;
 mod hints;
 mod name_index;
 mod names;

@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::rc::Rc;
 
 use datafusion::common::Column;
+use datafusion::logical_expr::Expr;
 use lake_syntax::{ExprId, FrameId, PlanId};
 
 use super::name_index::NameIndex;
@@ -31,6 +32,8 @@ pub(super) struct Provenance {
     pub(super) assigned: HashMap<ExprId, NamedExpr>,
     /// By join, the ids of its columns that come from before the last comma of FROM.
     pub(super) before_comma: HashMap<PlanId, HashSet<String>>,
+    /// By the id of a group's key, its expression before its calls got a time zone of their own.
+    pub(super) unzoned_keys: HashMap<String, Expr>,
     /// By the id of a column, the id of the one that has taken its place under another name or type, or with NULL replaced.
     successors: HashMap<String, String>,
     /// The ids of columns whose name the other side of their join has, too. None of them stands in for another.

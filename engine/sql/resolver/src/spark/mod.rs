@@ -4,6 +4,7 @@
 //! `session_window`, and `sliding` those of windows that overlap. `ordered_rows` gives `first` and `last` the order of a subquery.
 //! `guard` keeps what may fail behind its condition, and `lambda_places` mends what the optimizer does to lambda functions.
 //! `arithmetic` has the functions that no one calls by name, and `known` finds the others. `nans` gives every NaN the same bits.
+//! `time_zones` gives a part of a plan a zone of its own.
 //!
 //! Never here: names of columns, job.toml, stores, where a plan runs.
 
@@ -17,6 +18,7 @@ mod ordered_rows;
 mod reordered_structs;
 mod sessions;
 mod sliding;
+mod time_zones;
 mod totals;
 
 use std::collections::BTreeMap;
@@ -40,7 +42,8 @@ pub(crate) use self::reordered_structs::is_reordered;
 pub use self::sessions::FUNCTION as SESSION_WINDOW;
 pub use self::sliding::FUNCTION as WINDOW;
 pub(crate) use self::sliding::is_sliding;
-pub(crate) use self::totals::Sums;
+pub(crate) use self::time_zones::bind_time_zone;
+pub(crate) use self::totals::{Sums, with_checked_sums};
 
 /// The zone of jobs that name none.
 const DEFAULT_ZONE: &str = "UTC";
@@ -90,11 +93,7 @@ pub fn session_of(
         return Err(EngineError::invalid(ErrorCode::TimeZone, message).within("job.time_zone"));
     }
     let mode = EvalMode::from_config(&config);
-    let config = config
-        .set_str("datafusion.execution.time_zone", time_zone)
-        // Also when the mode is off: plans call other functions then.
-        .set_bool("datafusion.execution.enable_ansi_mode", true)
-        .with_extension(Arc::new(Spoken));
+    let config = config.set_str("datafusion.execution.time_zone", time_zone).with_extension(Arc::new(Spoken));
     let mut builder = builder(config)
         .with_optimizer_rule(Arc::new(Sums(mode)))
         .with_optimizer_rule(Arc::new(functions::SharedCalls))

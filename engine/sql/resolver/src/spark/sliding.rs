@@ -10,6 +10,7 @@ use datafusion::logical_expr::expr::ScalarFunction;
 use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{Aggregate, Expr, LogicalPlan, LogicalPlanBuilder, Projection};
 use datafusion::optimizer::AnalyzerRule;
+use lake_engine_base::zoned_function::{ZonedFunction, bind_call};
 use lake_engine_functions::sliding_windows;
 
 /// The function by its name in plans.
@@ -76,8 +77,11 @@ pub(crate) fn is_sliding(expression: &Expr) -> bool {
 
 /// The rows, each as often as it has windows.
 fn in_windows(input: Arc<LogicalPlan>, call: &Expr) -> Result<LogicalPlan> {
-    let Expr::ScalarFunction(ScalarFunction { args, .. }) = call else { return internal_err!("a window is a call") };
-    let windows = sliding_windows().call(args.clone());
+    let Expr::ScalarFunction(ScalarFunction { func, args }) = call else { return internal_err!("a window is a call") };
+    let mut windows = sliding_windows().call(args.clone());
+    if let Some(zoned) = func.inner().downcast_ref::<ZonedFunction>() {
+        windows = bind_call(windows, zoned.zone()).data;
+    }
     let mut columns: Vec<Expr> = input.schema().iter().map(|field| Expr::Column(Column::from(field))).collect();
     columns.push(windows.alias(WINDOW));
     let rows = LogicalPlan::Projection(Projection::try_new(columns, input)?);

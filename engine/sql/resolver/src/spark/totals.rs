@@ -61,22 +61,31 @@ impl OptimizerRule for Sums {
     }
 
     fn rewrite(&self, plan: LogicalPlan, _: &dyn OptimizerConfig) -> Result<Transformed<LogicalPlan>> {
-        let schema = match &plan {
-            LogicalPlan::Aggregate(aggregate) => aggregate.input.schema().clone(),
-            LogicalPlan::Window(window) => window.input.schema().clone(),
-            _ => return Ok(Transformed::no(plan)),
-        };
         let find: Find = match self.0 {
             EvalMode::Ansi => sum,
             EvalMode::Legacy => |_, _, _| None,
         };
-        let names = NamePreserver::new(&plan);
-        plan.map_expressions(|expression| {
-            let name = names.save(&expression);
-            let rewritten = expression.transform_up(|node| Ok(replaced(node, &schema, find)))?;
-            Ok(rewritten.update_data(|expression| name.restore(expression)))
-        })
+        replace_calls(plan, find)
     }
+}
+
+/// The plan with the sums of ANSI mode, for a session without it.
+pub(crate) fn with_checked_sums(plan: LogicalPlan) -> Result<LogicalPlan> {
+    Ok(plan.transform_up_with_subqueries(|node| replace_calls(node, sum))?.data)
+}
+
+fn replace_calls(plan: LogicalPlan, find: Find) -> Result<Transformed<LogicalPlan>> {
+    let schema = match &plan {
+        LogicalPlan::Aggregate(aggregate) => aggregate.input.schema().clone(),
+        LogicalPlan::Window(window) => window.input.schema().clone(),
+        _ => return Ok(Transformed::no(plan)),
+    };
+    let names = NamePreserver::new(&plan);
+    plan.map_expressions(|expression| {
+        let name = names.save(&expression);
+        let rewritten = expression.transform_up(|node| Ok(replaced(node, &schema, find)))?;
+        Ok(rewritten.update_data(|expression| name.restore(expression)))
+    })
 }
 
 /// The function for a call of another one with these arguments; `None` where that one is right.

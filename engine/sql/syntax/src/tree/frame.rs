@@ -6,6 +6,13 @@ use serde::{Deserialize, Serialize};
 use super::data_type::StructField;
 use super::ids::{ExprId, PlanId};
 
+/// The settings that classic Spark reads when a step of a data frame is made, and not at its action.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct FrameSettings {
+    pub time_zone: String,
+    pub is_ansi: bool,
+}
+
 /// Columns that are `None` are all of them.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Transform {

@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::expr::{Call, SortKey};
-use super::frame::Transform;
+use super::frame::{FrameSettings, Transform};
 use super::ids::{ExprId, FrameId, PlanId};
 
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -30,6 +30,9 @@ pub enum Plan {
     Frame {
         input: PlanId,
         id: FrameId,
+        /// They hold for all below it, down to the next data frame that has some.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        settings: Option<FrameSettings>,
     },
     Filter {
         input: PlanId,

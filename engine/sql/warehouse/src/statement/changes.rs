@@ -11,7 +11,6 @@ mod version1;
 use std::collections::BTreeSet;
 
 use arrow::datatypes::{DataType, Field, Fields};
-use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::{EngineError, Result};
 use lake_engine_delta::{FILE, ROW_NUMBER, Snapshot};
 use lake_engine_keyed::decision::{OUTCOME, Outcome};
@@ -62,6 +61,13 @@ pub(crate) struct RowChange {
     language: Language,
     /// Only in the SQL of version 1.
     leaves: Option<Leaves>,
+}
+
+/// Where new values get the types of their columns.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ValueCasts {
+    InQuery,
+    AfterQuery,
 }
 
 impl RowChange {
@@ -160,10 +166,10 @@ impl RowChange {
     }
 
     /// How many values the query gives for a column of this type; all but one of them are NULL. Spark's CASE would pair the fields
-    /// of structs by position, and they are stored by name. And without ANSI mode a CAST in the query would hide an
-    /// overflow. So each clause has its own value then, and always in PostgreSQL's language, which assigns each by itself.
-    pub(crate) fn value_count(&self, data_type: &DataType, mode: EvalMode) -> usize {
-        let is_apart = data_type.is_nested() || mode == EvalMode::Legacy || self.language == Language::Postgres;
+    /// of structs by position, and they are stored by name. So each clause has its own value for these, for
+    /// [`ValueCasts::AfterQuery`], and always in PostgreSQL's language, which assigns each by itself.
+    pub(crate) fn value_count(&self, data_type: &DataType, casts: ValueCasts) -> usize {
+        let is_apart = data_type.is_nested() || casts == ValueCasts::AfterQuery || self.language == Language::Postgres;
         if is_apart && self.leaves.is_none() { self.clauses.len() } else { 1 }
     }
 
@@ -172,7 +178,7 @@ impl RowChange {
     ///
     /// # Errors
     /// `invalid-job` (code `write-columns`) for columns that the table does not have.
-    pub(crate) fn query(&self, table: &Snapshot, mode: EvalMode) -> Result<Query> {
+    pub(crate) fn query(&self, table: &Snapshot, casts: ValueCasts) -> Result<Query> {
         let mut tree = self.tree.clone();
         let (mut conditions, mut outcomes, mut rows) = (Vec::new(), Vec::new(), Vec::new());
         for clause in &self.clauses {
@@ -188,7 +194,7 @@ impl RowChange {
                 items.extend(assigned_alone(&mut tree, &conditions, values, field));
                 continue;
             }
-            if self.value_count(field.data_type(), mode) > 1 {
+            if self.value_count(field.data_type(), casts) > 1 {
                 for (index, value) in values.into_iter().enumerate() {
                     let alone = std::iter::repeat_n(null, index).chain([value]).collect();
                     items.push(chosen(&mut tree, &conditions, alone, &format!("{} of clause {index}", field.name())));
@@ -267,7 +273,7 @@ impl RowChange {
         let mut input = tree.new_plan(Plan::Table { name, version: None, is_stream: false });
         input = tree.new_plan(Plan::Alias { input, name: Some(self.alias.clone()), columns: Vec::new() });
         for id in self.frames.iter().copied().chain([TARGET]) {
-            input = tree.new_plan(Plan::Frame { input, id });
+            input = tree.new_plan(Plan::Frame { input, id, settings: None });
         }
         for other in &self.others {
             input = tree.new_plan(join(input, *other, JoinKind::Inner, JoinConstraint::None));
@@ -281,7 +287,7 @@ impl RowChange {
             let transform = Box::new(Transform::PipeExtend(vec![tree.aliased(mark, GIVEN)]));
             source = tree.new_plan(Plan::Transform { input: source, transform });
         }
-        let source = tree.new_plan(Plan::Frame { input: source, id: SOURCE });
+        let source = tree.new_plan(Plan::Frame { input: source, id: SOURCE, settings: None });
         let kind = match (self.has_clause(When::NotMatched), self.has_clause(When::NotMatchedBySource)) {
             (true, true) => JoinKind::Full,
             (true, false) => JoinKind::Left,

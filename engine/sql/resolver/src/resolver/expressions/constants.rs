@@ -78,11 +78,12 @@ impl Resolver<'_> {
             return Ok(None);
         }
         let (options, no_columns) = (self.session.config_options(), DFSchema::empty());
-        let mut expr = expr.clone();
+        let plan = LogicalPlanBuilder::empty(true).project([expr.clone().alias("value")])?.build()?;
+        let mut plan = self.in_step_zone(plan)?;
         if let Some(moment) = self.session.config().get_extension::<Moment>() {
-            expr = expr.transform_up(|node| moment.as_ref().rewrite(node, &no_columns, options))?.data;
+            let rewrite = |node| moment.as_ref().rewrite(node, &no_columns, options);
+            plan = plan.map_expressions(|expr| expr.transform_up(rewrite))?.data;
         }
-        let plan = LogicalPlanBuilder::empty(true).project([expr.alias("value")])?.build()?;
         let plan = self.session.analyzer().execute_and_check(plan, options, |_, _| {})?;
         let Some(expr) = plan.expressions().pop() else { return Ok(None) };
         let context = SimplifyContext::builder()

@@ -39,7 +39,10 @@ impl Resolver<'_> {
     pub(in crate::resolver) fn plan(&mut self, id: PlanId, outer: &Scope) -> Result<Relation> {
         self.walk.nesting += 1;
         let frame_step = self.provenance.frame_step.take();
+        let dialect = self.dialect.clone();
         let resolved = self.chain(id, outer);
+        // An error may have come from within a data frame that has settings of its own.
+        self.dialect = dialect;
         self.provenance.frame_step = frame_step;
         self.walk.nesting -= 1;
         resolved
@@ -48,8 +51,9 @@ impl Resolver<'_> {
     /// Follows the first inputs in a loop, because a data frame may have thousands of steps.
     fn chain(&mut self, mut id: PlanId, outer: &Scope) -> Result<Relation> {
         let tree = self.tree;
-        let mut above = Vec::new();
+        let (mut above, mut outer_settings) = (Vec::new(), Vec::new());
         while let Some(input) = first_input(&tree[id]) {
+            outer_settings.extend(self.enter_settings(id).map(|dialect| (id, dialect)));
             self.walk.frame_depth += usize::from(matches!(tree[id], ast::Plan::Frame { .. }));
             above.push(std::mem::replace(&mut id, input));
         }
@@ -78,6 +82,9 @@ impl Resolver<'_> {
         while let Some(next) = above.pop() {
             checkpoint()?;
             self.note_frame_step(next);
+            if let Some((_, dialect)) = outer_settings.pop_if(|(frame, _)| *frame == next) {
+                rows.plan = self.leave_settings(rows.plan, dialect)?;
+            }
             let may_drop = matches!(tree[next], ast::Plan::Select(_) | ast::Plan::Transform { .. });
             let is_read = last_reader.is_some_and(|position| position < above.len());
             let before = if may_drop && is_read { rows.attributes.clone() } else { Vec::new() };

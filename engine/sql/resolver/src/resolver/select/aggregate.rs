@@ -130,11 +130,8 @@ impl Resolver<'_> {
             grouping_set_to_exprlist(&aggregate.group_expr)?.into_iter().zip(aggregate.schema.columns())
         {
             let (value, is_absent) = (key.clone().unalias(), grouping(key.clone()));
-            keys.push(PlannedKey {
-                key: Key { value, spellings: Vec::new() },
-                result: Expr::Column(column),
-                is_absent,
-            });
+            let spellings = Vec::from_iter(self.provenance.unzoned_keys.get(&column.name).cloned());
+            keys.push(PlannedKey { key: Key { value, spellings }, result: Expr::Column(column), is_absent });
         }
         let (condition, input_ids) = ("UNRESOLVED_COLUMN.WITH_SUGGESTION", column_ids(&aggregate.input));
         let mut groups = Groups { source, condition, input_ids, keys, calls: Vec::new(), filler: None };

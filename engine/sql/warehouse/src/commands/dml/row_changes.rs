@@ -43,7 +43,7 @@ use crate::planner::view::{Planned, as_stored, plan};
 use crate::session::Session;
 use crate::session::write_settings::is_applied;
 use crate::statement::bound::refused;
-use crate::statement::changes::{NUMBERED, RowChange};
+use crate::statement::changes::{NUMBERED, RowChange, ValueCasts};
 use crate::statement::column_types::table_fields;
 use crate::statement::{assignment, diagnostics};
 use crate::warehouse::cached_rows::source_plan;
@@ -112,9 +112,9 @@ impl PlannedChange {
         let numbered = DeltaTableProvider::numbered(&table, files.iter().enumerate())?;
         names.hold(&TableName { schema: String::new(), table: NUMBERED.to_owned() }, Arc::new(numbered));
         let columns: Vec<&str> = table.schema().fields().iter().map(|field| field.name().as_str()).collect();
-        let mode = assignment_mode(session, &context);
-        let query = change.query(&table, mode)?;
-        let qualified = change.qualified(&columns).map(|change| change.query(&table, mode)).transpose()?;
+        let casts = value_casts(session, &context);
+        let query = change.query(&table, casts)?;
+        let qualified = change.qualified(&columns).map(|change| change.query(&table, casts)).transpose()?;
         let planned = Box::pin(plan(context.clone(), &names, qualified.as_ref().unwrap_or(&query))).await;
         let planned = match planned {
             // A name may also be a unit of time, or a column that only the other side has, which is NULL.
@@ -262,21 +262,22 @@ fn typed_as_spark(
     fields: &Fields,
     change: &RowChange,
 ) -> Result<LogicalPlan> {
-    let mode = assignment_mode(session, context);
+    let casts = value_casts(session, context);
     let repeated =
-        fields.iter().flat_map(|field| std::iter::repeat_n(field, change.value_count(field.data_type(), mode)));
+        fields.iter().flat_map(|field| std::iter::repeat_n(field, change.value_count(field.data_type(), casts)));
     let wanted: Fields = plan.schema().fields().iter().take(1).chain(repeated).cloned().collect();
     for (given, column) in plan.schema().fields().iter().zip(&wanted) {
         check_assignment(session, given.data_type(), column, FieldOrder::Name)?;
     }
     let plan = cast_nested(context, plan, &wanted, FieldOrder::Name)?;
-    let count = |field: &Field| change.value_count(field.data_type(), mode);
+    let count = |field: &Field| change.value_count(field.data_type(), casts);
     one_value_each(plan, fields, &count, &|value, _, field| Ok(as_type(value, field.data_type(), Language::Spark)))
 }
 
-/// In the legacy mode the query casts no value, so a strict session can see the type of each.
-fn assignment_mode(session: &Session, context: &SessionContext) -> EvalMode {
-    if is_strict(session) { EvalMode::Legacy } else { EvalMode::from_config(&context.copied_config()) }
+/// Without ANSI mode a CAST in the query would hide an overflow, and a strict session has to see the type of each value.
+fn value_casts(session: &Session, context: &SessionContext) -> ValueCasts {
+    let is_ansi = EvalMode::from_config(&context.copied_config()) == EvalMode::Ansi;
+    if is_ansi && !is_strict(session) { ValueCasts::InQuery } else { ValueCasts::AfterQuery }
 }
 
 /// As [`typed_as_spark`], in PostgreSQL's language.
@@ -286,7 +287,7 @@ fn typed_as_postgres(
     table: &Snapshot,
     change: &RowChange,
 ) -> Result<LogicalPlan> {
-    let (state, count) = (context.state(), |field: &Field| change.value_count(field.data_type(), EvalMode::Ansi));
+    let (state, count) = (context.state(), |field: &Field| change.value_count(field.data_type(), ValueCasts::InQuery));
     one_value_each(plan, &table_fields(table), &count, &|value, from, field| {
         assignment::stored(value, from, field, &state)
     })
