@@ -244,6 +244,12 @@ impl Client {
         self.settings().for_frame()
     }
 
+    /// Whether this step of a data frame was made under other settings than hold now.
+    pub(super) fn has_earlier_settings(&self, plan_id: i64) -> bool {
+        let current = self.frame_settings();
+        self.settings_history.lock().find(plan_id).is_some_and(|own| *own != current)
+    }
+
     /// Gives the engine those of its settings that differ.
     fn change_engine(&self, old: &Settings, new: &Settings) -> Result<(), EngineError> {
         let ansi = new.get(ANSI).unwrap_or("true");

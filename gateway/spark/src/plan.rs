@@ -223,7 +223,8 @@ async fn frame(client: &Client, streams: Streams, bytes: &Bytes) -> Result<Frame
 async fn source(client: &Client, streams: Streams, bytes: &Bytes) -> Result<Source, Fault> {
     let mut translator = Translator::with_streams(client, streams, None);
     let relation = decode::<Relation>(bytes)?;
-    let is_cached = number_of(Some(bytes))?.is_some_and(|id| client.cached_frame((id, bytes.len())).is_some());
+    let plan_id = number_of(Some(bytes))?;
+    let is_cached = plan_id.is_some_and(|id| client.cached_frame((id, bytes.len())).is_some());
     match relation.rel_type {
         _ if is_cached => {}
         Some(RelType::Catalog(asked)) => {
@@ -251,7 +252,8 @@ async fn source(client: &Client, streams: Streams, bytes: &Bytes) -> Result<Sour
         },
         Some(RelType::Sql(query)) => {
             let statement = translator.parse(&translator.substitute(&query)?)?;
-            if !needs_linking(client, &statement)? {
+            let has_own_settings = statement.is_query() && plan_id.is_some_and(|id| client.has_earlier_settings(id));
+            if !needs_linking(client, &statement)? && !has_own_settings {
                 return Box::pin(translator.lend_sources(statement)).await.map(Source::Statement);
             }
         }

@@ -78,10 +78,22 @@ def test_steps_keep_their_ansi_mode(spark):
     rows = spark.createDataFrame([("x", 2**31 - 1, 2**63 - 1), ("1", 1, 1)], "s string, i int, n long")
     spark.conf.set(ANSI, False)
     lenient = rows.where("i > 1").select(F.col("s").cast("int"), F.col("i") + 1, F.expr("1 / 0"))
+    query = spark.sql("SELECT '1' + 1 AS n")
     spark.conf.set(ANSI, True)
     assert lenient.collect() == [(None, -2**31, None)]
+    assert (query.dtypes, query.collect()) == ([("n", "double")], [(2.0,)])
     checked = [rows.select(F.col("s").cast("int")), rows.agg(F.sum("n"))]
     spark.conf.set(ANSI, False)
     for frame, error in zip(checked, ["CAST_INVALID_INPUT", "ARITHMETIC_OVERFLOW"]):
         with pytest.raises(PySparkException, match=error):
             frame.select("*").collect()
+
+
+def test_a_stream_finds_its_state_when_the_mode_changes_before_its_start(spark):
+    spark.conf.set(ANSI, True)
+    for total, is_ansi in [(3, True), (6, False)]:
+        spark.range(3).write.save("numbers", "delta", "append")
+        writer = spark.readStream.load("numbers", "delta").agg(F.sum("id").alias("n")).writeStream.trigger(availableNow=True)
+        spark.conf.set(ANSI, is_ansi)
+        writer.start("total", "delta", "complete", checkpointLocation="state").awaitTermination()
+        assert spark.read.load("total", "delta").collect() == [(total,)]

@@ -213,7 +213,11 @@ impl<'a> Translator<'a> {
                         visits.push(Visit::Enter { relation, is_correlated, above: own.clone() });
                     }
                 }
-                Visit::Leave { kind, step, origin, first_input, settings } => {
+                Visit::Leave { kind, step, origin, first_input, mut settings } => {
+                    // A sum with another mode than its query is another function, whose state a checkpoint would lack.
+                    if let Some(own) = settings.as_mut().filter(|_| self.has_read_stream()) {
+                        own.is_ansi = current.is_ansi;
+                    }
                     (self.step, self.origin) = (step, origin);
                     self.step_settings = settings.clone().filter(|own| *own != current);
                     self.row_ids.clear();
@@ -237,9 +241,11 @@ impl<'a> Translator<'a> {
     }
 
     fn find_settings(&self, plan_id: i64, current: &FrameSettings) -> FrameSettings {
-        let own = self.client.settings_history.lock().find(plan_id).unwrap_or(current).clone();
-        // A sum with another mode than its query is another function, whose state the checkpoint would lack.
-        if self.streams == Streams::MicroBatches { FrameSettings { is_ansi: current.is_ansi, ..own } } else { own }
+        self.client.settings_history.lock().find(plan_id).unwrap_or(current).clone()
+    }
+
+    fn has_read_stream(&self) -> bool {
+        self.lent.iter().any(|(_, lent)| matches!(lent, Lendable::Stream(_)))
     }
 
     /// A data frame of the tree as a query.
