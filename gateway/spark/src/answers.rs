@@ -323,7 +323,12 @@ pub(super) async fn columns(client: &Client, plan: Option<Bytes>) -> Result<Sche
         frame => return Ok(Box::pin(find(client, frame)).await?.columns),
     };
     let _lent = lend(client, &query.lent).await?;
-    Ok(Box::pin(client.check_query(&query)).await?.reported)
+    let columns = Box::pin(client.check_query(&query)).await?.reported;
+    // `lake_spark` asks for the columns of each read when the program makes it.
+    if let Some(plan_id) = plan::number_of_read(plan.as_ref())?.filter(|_| client.files.program.is_some()) {
+        client.read_columns.insert(plan_id, &columns);
+    }
+    Ok(columns)
 }
 
 /// A data frame as a text that is the same for two that do the same.

@@ -8,6 +8,7 @@ mod cache;
 mod configuration;
 mod lent;
 mod queries;
+mod read_columns;
 mod restarts;
 mod views;
 mod warnings;
@@ -39,6 +40,7 @@ use tokio_util::sync::CancellationToken;
 pub(super) use self::cache::{CachedFrame, FrameKey, LocalCheckpoint, PersistedFrame};
 pub(super) use self::lent::{Lent, NamedFunction};
 use self::queries::Checked;
+use self::read_columns::ReadColumns;
 use self::warnings::Warnings;
 use super::files::{Files, Listings};
 use super::names::{DEFAULT, root_schema};
@@ -70,6 +72,7 @@ pub(super) struct Client {
     /// What `spark.read` may open.
     pub(super) files: Arc<Files>,
     pub(super) listings: Listings,
+    pub(super) read_columns: ReadColumns,
     pub(super) session: Held<Session>,
     /// `spark.sql(…)` has a query checked, and the next call asks for its rows.
     checked: Mutex<Option<Checked>>,
@@ -138,6 +141,7 @@ impl Client {
             warehouse: warehouse.clone(),
             files: files.clone(),
             listings: Listings::default(),
+            read_columns: ReadColumns::default(),
             session: Held::new(session),
             checked: Mutex::default(),
             settings: Mutex::new(if warehouse.policy().follows_spark {

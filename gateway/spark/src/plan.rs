@@ -152,6 +152,17 @@ pub(super) fn is_local(plan: Option<&Bytes>) -> Result<bool, Fault> {
     Ok(matches!(relation.rel_type, Some(RelType::LocalRelation(_))))
 }
 
+/// The client's number for the data frame of a plan, if that is `spark.read` or `spark.table()`.
+///
+/// # Errors
+/// `invalid-job` for what cannot be read.
+pub(super) fn number_of_read(plan: Option<&Bytes>) -> Result<Option<i64>, Fault> {
+    let Some(OpType::Root(relation)) = kind(plan)? else { return Ok(None) };
+    let Relation { common, rel_type } = decode(&relation)?;
+    let is_read = matches!(rel_type, Some(RelType::Read(read)) if !read.is_streaming);
+    Ok(common.and_then(|common| common.plan_id).filter(|_| is_read))
+}
+
 /// The number that the client has for a data frame.
 ///
 /// # Errors

@@ -115,3 +115,16 @@ def test_calls_of_the_catalog_take_a_schema_with_and_without_backticks(spark):
     for name in ("a-b", "`a-b`"):
         assert spark.catalog.databaseExists(name)
         assert [table.name for table in spark.catalog.listTables(name) if not table.isTemporary] == ["t"]
+
+
+@pytest.mark.parametrize("by_name", [False, True])
+def test_a_read_keeps_the_columns_that_its_table_had(spark, tmp_path, by_name):
+    spark.sql(f"CREATE TABLE t USING delta LOCATION '{tmp_path}/t' AS SELECT 1 AS id, 'a' AS v")
+    old = spark.table("t") if by_name else spark.read.load(f"{tmp_path}/t", "delta")
+    spark.sql("ALTER TABLE t ADD COLUMNS (x STRING AFTER id)")
+    spark.sql("INSERT INTO t VALUES (2, 'new', 'b')")
+    assert sorted(old.collect()) == [(1, "a"), (2, "b")]
+    assert values(old.where(old.id == 2).select(F.to_json(F.struct("*")))) == ['{"id":2,"v":"b"}']
+    spark.range(1).write.saveAsTable("t", "delta", "overwrite", overwriteSchema=True)
+    with pytest.raises(AnalysisException, match="DELTA_SCHEMA_CHANGE_SINCE_ANALYSIS"):
+        old.collect()

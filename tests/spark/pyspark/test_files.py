@@ -199,3 +199,13 @@ def test_a_long_json_array_is_read_element_by_element(spark, tmp_path):
     path.write_text(json.dumps([*elements, {"n": "no number"}], indent=1))
     frame = spark.read.json(str(path), "n int, _corrupt_record string", multiLine=True)
     assert rows(frame.agg(F.sum("n"), F.count("_corrupt_record"))) == [(499_500, 1)]
+
+
+def test_multi_line_records_with_other_counts_of_fields_are_malformed_for_any_columns(spark, tmp_path):
+    """The answers are those of Spark 4.2."""
+    (tmp_path / "rows.csv").write_text("id,s\n1,a\nx,b\n3\n4,d,extra\n")
+    options = {"header": True, "multiLine": True}
+    dropped = spark.read.csv("rows.csv", "id int, s string", mode="DROPMALFORMED", **options)
+    assert (dropped.select("id").collect(), dropped.count()) == ([(1,)], 2)
+    marked = spark.read.csv("rows.csv", "id int, s string, _corrupt_record string", **options)
+    assert marked.where("_corrupt_record IS NULL").select("id").collect() == [(1,)]

@@ -227,7 +227,8 @@ impl<'a> Translator<'a> {
                     let inputs = done.split_off(first_input);
                     let mut frame = Box::pin(self.add_step(&kind, inputs)).await?;
                     if let Some(id) = step.plan_id {
-                        frame.plan = self.plan(Plan::Frame { input: frame.plan, id: FrameId(id), settings });
+                        let columns = self.client.read_columns.get(id);
+                        frame.plan = self.plan(Plan::Frame { input: frame.plan, id: FrameId(id), settings, columns });
                         self.frames.insert(id, frame.plan);
                     }
                     done.push(frame);
@@ -276,7 +277,8 @@ impl<'a> Translator<'a> {
         let mut tree = Tree::default();
         let mut root = tree.graft_plan(&self.tree, root);
         if let (Some(id), settings @ Some(_)) = (self.step.plan_id, self.step_settings.clone()) {
-            root = tree.add_plan(Plan::Frame { input: root, id: FrameId(id), settings }, Origin::Unknown);
+            let frame = Plan::Frame { input: root, id: FrameId(id), settings, columns: Vec::new() };
+            root = tree.add_plan(frame, Origin::Unknown);
         }
         Ok(ast::Query { tree, root })
     }

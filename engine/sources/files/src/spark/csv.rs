@@ -84,8 +84,7 @@ impl CsvDecoder {
     fn batch(&self, bytes: &[u8], text: &str, file: &str) -> Result<RecordBatch> {
         let Records { spans, parsed, width, .. } = &self.records;
         let mut malformed = Vec::new();
-        // Spark counts the fields of a record only when it parses all of them.
-        if !self.plan.is_parsed.contains(&false) {
+        if self.plan.counts_fields {
             let ragged =
                 parsed.iter().enumerate().filter(|(_, own)| own.as_ref().is_some_and(|own| own.len() != *width));
             malformed.extend(ragged.map(|(row, _)| row));

@@ -20,6 +20,8 @@ pub(super) struct RowPlan {
     pub(super) fields: Vec<FieldRef>,
     /// For each field, whether it is parsed. As in Spark, the others do not make a record malformed.
     pub(super) is_parsed: Vec<bool>,
+    /// Whether a record of CSV with too many or too few fields is malformed. Spark counts them when it parses all, and with `multiLine`.
+    pub(super) counts_fields: bool,
     /// For each column of the output its field; `None` is the column for corrupt records.
     sources: Vec<Option<usize>>,
     output: SchemaRef,
@@ -43,8 +45,9 @@ impl RowPlan {
         let shows_faults = mode != ParseMode::Permissive || sources.contains(&None);
         let prunes = options.flag("columnPruning", !options.is_lenient())?;
         let parses_all = sources == [None] || (shows_faults && !prunes);
-        let is_parsed = (0..fields.len()).map(|at| parses_all || sources.contains(&Some(at))).collect();
-        Ok(Self { fields, is_parsed, sources, output, mode })
+        let is_parsed: Vec<bool> = (0..fields.len()).map(|at| parses_all || sources.contains(&Some(at))).collect();
+        let counts_fields = !is_parsed.contains(&false) || options.flag("multiLine", false)?;
+        Ok(Self { fields, is_parsed, counts_fields, sources, output, mode })
     }
 
     /// The batch of `rows` records. `columns` has an array for each parsed field, and `raw` gives the text of a record.

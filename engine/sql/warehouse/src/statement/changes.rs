@@ -273,7 +273,7 @@ impl RowChange {
         let mut input = tree.new_plan(Plan::Table { name, version: None, is_stream: false });
         input = tree.new_plan(Plan::Alias { input, name: Some(self.alias.clone()), columns: Vec::new() });
         for id in self.frames.iter().copied().chain([TARGET]) {
-            input = tree.new_plan(Plan::Frame { input, id, settings: None });
+            input = tree.new_plan(Plan::Frame { input, id, settings: None, columns: Vec::new() });
         }
         for other in &self.others {
             input = tree.new_plan(join(input, *other, JoinKind::Inner, JoinConstraint::None));
@@ -287,7 +287,7 @@ impl RowChange {
             let transform = Box::new(Transform::PipeExtend(vec![tree.aliased(mark, GIVEN)]));
             source = tree.new_plan(Plan::Transform { input: source, transform });
         }
-        let source = tree.new_plan(Plan::Frame { input: source, id: SOURCE, settings: None });
+        let source = tree.new_plan(Plan::Frame { input: source, id: SOURCE, settings: None, columns: Vec::new() });
         let kind = match (self.has_clause(When::NotMatched), self.has_clause(When::NotMatchedBySource)) {
             (true, true) => JoinKind::Full,
             (true, false) => JoinKind::Left,

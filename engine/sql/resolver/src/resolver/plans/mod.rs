@@ -108,8 +108,9 @@ impl Resolver<'_> {
         let tree = self.tree;
         match &tree[at] {
             ast::Plan::Alias { name, columns, .. } => self.alias_relation(at, input, 0, name.as_deref(), columns),
-            ast::Plan::Frame { id, .. } => {
+            ast::Plan::Frame { id, columns, .. } => {
                 self.walk.frame_depth -= 1;
+                let input = self.with_read_columns(at, input, columns)?;
                 self.record_frame(*id, &input, 0);
                 let Some(&id) = self.repeated_frames.get(&at).filter(|_| !is_deterministic(&input.plan)) else {
                     return Ok(input);

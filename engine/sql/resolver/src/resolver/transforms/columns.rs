@@ -87,6 +87,29 @@ impl Resolver<'_> {
         self.replace_columns(input, items)
     }
 
+    /// The rows of a table with the columns that it had when the program read it, unless `names` is empty.
+    pub(in crate::resolver) fn with_read_columns(
+        &mut self,
+        at: PlanId,
+        mut input: Relation,
+        names: &[String],
+    ) -> Result<Relation> {
+        if names.is_empty() || input.visible().map(|column| &*column.name).eq(names.iter().map(String::as_str)) {
+            return Ok(input);
+        }
+        let mut attributes = Vec::with_capacity(names.len());
+        for name in names {
+            let Some(position) = input.attributes.iter().position(|column| same_name(&column.name, name)) else {
+                let message = format!("the table has lost column '{name}' since the DataFrame was made: read it again");
+                return Err(self.error(at, "DELTA_SCHEMA_CHANGE_SINCE_ANALYSIS", message));
+            };
+            attributes.push(input.attributes.remove(position));
+        }
+        input.attributes = attributes;
+        let items = input.items();
+        self.replace_columns(input, items)
+    }
+
     /// `df.to(schema)`: the columns of a schema by their names, with its types.
     pub(super) fn conform_to_schema(
         &mut self,
