@@ -72,7 +72,8 @@ impl Reading {
             if client.warehouse.policy().follows_spark
                 || apart(move || async move { listed.is_unchanged().await }).await?
             {
-                return Ok(table);
+                let has_own_zone = self.options.keys().any(|name| name.eq_ignore_ascii_case("timeZone"));
+                return Ok(if has_own_zone { table } else { table.in_time_zone(&client.time_zone()) });
             }
             client
                 .warn("files of a DataFrame were changed or removed, which fails in Spark: read them again".to_owned());

@@ -165,7 +165,7 @@ pub async fn open_with(
     let ReadRequest { format, locations, options, .. } = request;
     let table = FileTable {
         spec: ScanSpec { is_declared: declared.is_some(), ..scan_spec(format, &files, &footers, &data)? },
-        scan: SparkScan { format, options, data_columns: data.fields().len(), sources },
+        scan: SparkScan { format, options, partition_zone: None, data_columns: data.fields().len(), sources },
         schema,
         files: files.into(),
         row_groups: footers.into_iter().map(|footer| footer.row_groups).collect(),

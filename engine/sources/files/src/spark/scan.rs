@@ -40,6 +40,9 @@ pub(super) const IGNORE_CORRUPT: &str = "ignoreCorruptFiles";
 pub(crate) struct SparkScan {
     pub(super) format: Format,
     pub(super) options: Options,
+    /// The time zone of the names of folders, where the values in the files have another.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) partition_zone: Option<String>,
     /// The table begins with so many columns of the files.
     pub(super) data_columns: usize,
     /// One for each column of the table.
@@ -205,7 +208,8 @@ impl SparkScan {
     /// Values from the names of folders, to which the patterns of the options do not apply.
     pub(super) fn partition_column(&self, field: &Field, values: &[Option<&str>]) -> Result<ArrayRef> {
         let (mut options, mut failed) = (Options::default(), Vec::new());
-        options.set_default("timeZone", self.options.get("timeZone").unwrap_or(UTC));
+        let zone = self.partition_zone.as_deref().or_else(|| self.options.get("timeZone"));
+        options.set_default("timeZone", zone.unwrap_or(UTC));
         let cells = values.iter().map(|value| value.map(Cow::Borrowed));
         let column = ScalarParser::new(&options)?.column(field.data_type(), cells, &mut failed)?;
         let Some(value) = failed.first().and_then(|row| *values.get(*row)?) else { return Ok(column) };

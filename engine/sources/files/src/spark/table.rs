@@ -43,6 +43,17 @@ impl FileTable {
         Self { is_confined: true, ..self }
     }
 
+    /// The same with another time zone for timestamps that files have as text. As in Spark, folders keep that of their listing.
+    #[must_use]
+    pub fn in_time_zone(self: Arc<Self>, zone: &str) -> Arc<Self> {
+        let is_text = matches!(self.scan.format, Format::Csv | Format::Json | Format::Xml);
+        let Some(listed) = self.scan.options.get("timeZone").filter(|own| is_text && *own != zone) else { return self };
+        let mut table = Self::clone(&self);
+        table.scan.partition_zone.get_or_insert_with(|| listed.to_owned());
+        table.scan.options.set("timeZone", zone);
+        Arc::new(table)
+    }
+
     /// The paths of its files, as the store spells them.
     pub fn keys(&self) -> impl Iterator<Item = &str> {
         self.files.iter().map(|file| file.open.file.key.as_str())
