@@ -204,7 +204,10 @@ async fn name_function(client: &Client, function: &Function) -> Result<(), Fault
         return Ok(());
     }
     // An older one of this name is taken away before there is a new one.
-    drop(client.named_functions().remove(&name));
+    let older = client.named_functions().remove(&name).map(|older| older.function);
+    if let Some(older) = older.filter(|older| older != function) {
+        client.replaced_functions.insert(client.settings_history.lock().next_plan_id(), &name, older);
+    }
     let shadowing = lake_engine_sql::resolver::shadowing_name(&name);
     if shadowing.is_none() && client.is_reserved_function(&name) {
         return Err(unsupported(&format!("a Python function with the name {name}, which SQL has"), "give it another"));

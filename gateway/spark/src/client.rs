@@ -9,6 +9,7 @@ mod configuration;
 mod lent;
 mod queries;
 mod read_columns;
+mod replaced_functions;
 mod restarts;
 mod views;
 mod warnings;
@@ -41,6 +42,7 @@ pub(super) use self::cache::{CachedFrame, FrameKey, LocalCheckpoint, PersistedFr
 pub(super) use self::lent::{Lent, NamedFunction};
 use self::queries::Checked;
 use self::read_columns::ReadColumns;
+use self::replaced_functions::ReplacedFunctions;
 use self::warnings::Warnings;
 use super::files::{Files, Listings};
 use super::names::{DEFAULT, root_schema};
@@ -92,6 +94,7 @@ pub(super) struct Client {
     /// Whether it has given up an operation whose client was away.
     has_abandoned: AtomicBool,
     named_functions: Mutex<BTreeMap<String, NamedFunction>>,
+    pub(super) replaced_functions: ReplacedFunctions,
     /// Those of `spark.udtf.register`, by their names in lower case.
     pub(super) table_functions: Mutex<BTreeMap<String, Function>>,
     pub(super) persisted: Mutex<BTreeMap<FrameKey, PersistedFrame>>,
@@ -158,6 +161,7 @@ impl Client {
             in_doubt: Mutex::default(),
             has_abandoned: AtomicBool::new(false),
             named_functions: Mutex::default(),
+            replaced_functions: ReplacedFunctions::default(),
             table_functions: Mutex::default(),
             persisted: Mutex::default(),
             local_checkpoints: Mutex::default(),

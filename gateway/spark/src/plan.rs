@@ -5,6 +5,7 @@ use lake_proto::Fault;
 use lake_spark_proto::catalog::CatType;
 use lake_spark_proto::command::CommandType;
 use lake_spark_proto::plan::OpType;
+use lake_spark_proto::read::ReadType;
 use lake_spark_proto::relation::RelType;
 use lake_spark_proto::write_operation::SaveType;
 use lake_spark_proto::{
@@ -152,15 +153,18 @@ pub(super) fn is_local(plan: Option<&Bytes>) -> Result<bool, Fault> {
     Ok(matches!(relation.rel_type, Some(RelType::LocalRelation(_))))
 }
 
-/// The client's number for the data frame of a plan, if that is `spark.read` or `spark.table()`.
+/// The client's number for the data frame of a plan, if that is `spark.read` or `spark.table()`. A database is left out, because
+/// it may drop a column that the program does not use.
 ///
 /// # Errors
 /// `invalid-job` for what cannot be read.
 pub(super) fn number_of_read(plan: Option<&Bytes>) -> Result<Option<i64>, Fault> {
     let Some(OpType::Root(relation)) = kind(plan)? else { return Ok(None) };
     let Relation { common, rel_type } = decode(&relation)?;
-    let is_read = matches!(rel_type, Some(RelType::Read(read)) if !read.is_streaming);
-    Ok(common.and_then(|common| common.plan_id).filter(|_| is_read))
+    let Some(RelType::Read(read)) = rel_type else { return Ok(None) };
+    let is_database =
+        matches!(&read.read_type, Some(ReadType::DataSource(source)) if source.format().eq_ignore_ascii_case("jdbc"));
+    Ok(common.and_then(|common| common.plan_id).filter(|_| !read.is_streaming && !is_database))
 }
 
 /// The number that the client has for a data frame.
@@ -263,8 +267,9 @@ async fn source(client: &Client, streams: Streams, bytes: &Bytes) -> Result<Sour
         },
         Some(RelType::Sql(query)) => {
             let statement = translator.parse(&translator.substitute(&query)?)?;
-            let has_own_settings = statement.is_query() && plan_id.is_some_and(|id| client.has_earlier_settings(id));
-            if !needs_linking(client, &statement)? && !has_own_settings {
+            let plan_id = plan_id.filter(|_| statement.is_query());
+            let has_own_settings = plan_id.is_some_and(|id| client.has_earlier_settings(id));
+            if !needs_linking(client, &statement, plan_id)? && !has_own_settings {
                 return Box::pin(translator.lend_sources(statement)).await.map(Source::Statement);
             }
         }
@@ -369,7 +374,7 @@ async fn sql(client: &Client, translator: &mut Translator<'_>, command: SqlComma
     if let Some(RelType::Sql(sent)) = opened.rel_type {
         let query = translator.substitute(&sent)?;
         let statement = translator.parse(&query)?;
-        if !needs_linking(client, &statement)? {
+        if !needs_linking(client, &statement, None)? {
             let is_rewritten = query.query != sent.query;
             let rewritten = Relation { rel_type: Some(RelType::Sql(query)), common: opened.common };
             let relation = if is_rewritten { encode(&rewritten) } else { relation };
@@ -384,13 +389,13 @@ async fn sql(client: &Client, translator: &mut Translator<'_>, command: SqlComma
 }
 
 /// Whether a query has calls of functions in Python that only the translator can make. That takes no other statements.
-fn needs_linking(client: &Client, statement: &Statement) -> Result<bool, Fault> {
+fn needs_linking(client: &Client, statement: &Statement, plan_id: Option<i64>) -> Result<bool, Fault> {
     let tree = &statement.tree;
     let is_table = |call: &Call| call.qualifier.is_empty() && client.table_functions.lock().contains_key(&call.name);
     let has_table =
         tree.plan_ids().any(|id| matches!(&tree[id], lake_syntax::Plan::TableFunction(call) if is_table(call)));
-    let has_call = has_table
-        || tree.expr_ids().any(|id| matches!(&tree[id], Expr::Call(call) if client.function_to_link(call).is_some()));
+    let is_linked = |call: &Call| client.function_to_link(call, plan_id).is_some();
+    let has_call = has_table || tree.expr_ids().any(|id| matches!(&tree[id], Expr::Call(call) if is_linked(call)));
     if has_call && !statement.is_query() {
         return Err(unsupported(
             "outside a query, a Python function of a table or a group, with named arguments or with the name of a built-in,",

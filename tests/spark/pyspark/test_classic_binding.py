@@ -1,6 +1,7 @@
 """A data frame keeps the views and the variables of UDFs that it was made with."""
 import pyspark
 import pytest
+from delta.tables import DeltaTable
 from pyspark.errors import AnalysisException
 from pyspark.sql import functions as F
 
@@ -128,3 +129,32 @@ def test_a_read_keeps_the_columns_that_its_table_had(spark, tmp_path, by_name):
     spark.range(1).write.saveAsTable("t", "delta", "overwrite", overwriteSchema=True)
     with pytest.raises(AnalysisException, match="DELTA_SCHEMA_CHANGE_SINCE_ANALYSIS"):
         old.collect()
+
+
+def test_a_step_keeps_the_function_that_had_the_name(spark):
+    rows, queries = spark.range(1), []
+    for number in (1, 2, 3):
+        spark.udf.register("shifted", lambda value, number=number: value + number, "long")
+        rows = rows.withColumn(f"text{number}", F.expr("SHIFTED(id)")).withColumn(f"call{number}", F.call_udf("shifted", "id"))
+        queries.append(spark.sql("SELECT shifted(10)"))
+    assert rows.collect() == [(0, 1, 1, 2, 2, 3, 3)]
+    assert [query.first().asDict() for query in queries] == [{"shifted(10)": total} for total in (11, 12, 13)]
+    assert [query.collect() for query in queries] == [[(11,)], [(12,)], [(13,)]]
+
+
+def test_a_query_keeps_its_function_when_its_view_is_replaced(spark):
+    rows = spark.range(1)
+    for number in (1, 2):
+        spark.udf.register("shifted", lambda value, number=number: value + number, "long")
+        rows.createOrReplaceTempView("v")
+        rows = spark.sql("SELECT shifted(id) AS id FROM v")
+    assert values(rows) == [3]
+
+
+def test_the_clauses_of_a_merge_call_a_later_function_than_its_source(spark):
+    spark.range(1).withColumn("n", F.col("id")).write.save("numbers", "delta")
+    spark.udf.register("shifted", lambda value: value + 1, "long")
+    source = spark.range(1).selectExpr("id", "shifted(id) AS n").alias("s")
+    spark.udf.register("shifted", lambda value: value + 10, "long")
+    DeltaTable.forPath(spark, "numbers").alias("t").merge(source, "t.id = s.id").whenMatchedUpdate(set={"n": "shifted(s.n)"}).execute()
+    assert spark.read.load("numbers", "delta").collect() == [(0, 11)]

@@ -65,17 +65,18 @@ impl Client {
         Ok(Lent { session: self.session.clone(), what: What::Table(name) })
     }
 
-    /// The registered function of a call that the engine cannot make by its name: an aggregate, one with named arguments, or one
-    /// that hides a built-in, as it does before Spark 4.2.
-    pub(crate) fn function_to_link(&self, call: &Call) -> Option<Function> {
+    /// The registered function of a call that the engine cannot make by its name: an aggregate, one with named arguments, one that
+    /// was replaced after the step `plan_id`, or one that hides a built-in, as it does before Spark 4.2.
+    pub(crate) fn function_to_link(&self, call: &Call, plan_id: Option<i64>) -> Option<Function> {
         let is_before_4_2 = self.settings().is_before_4_2;
         let functions = self.named_functions();
         let function = &functions.get(&call.name).filter(|_| call.qualifier.is_empty())?.function;
+        let replaced = plan_id.and_then(|id| self.replaced_functions.find(&call.name, id));
         let is_special = match shadowing_name(&call.name) {
             Some(_) => is_before_4_2,
-            None => !call.named_arguments.is_empty() || function.kind == Kind::Total,
+            None => replaced.is_some() || !call.named_arguments.is_empty() || function.kind == Kind::Total,
         };
-        is_special.then(|| function.clone())
+        is_special.then(|| replaced.unwrap_or_else(|| function.clone()))
     }
 
     /// Keeps the query of a cached data frame, even after `unpersist()`, until what is returned is dropped.

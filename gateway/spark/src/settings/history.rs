@@ -21,6 +21,10 @@ impl SettingsHistory {
         self.next_plan_id = self.next_plan_id.max(next_plan_id);
     }
 
+    pub(crate) const fn next_plan_id(&self) -> i64 {
+        self.next_plan_id
+    }
+
     /// Notes that these settings hold no longer.
     pub(crate) fn close(&mut self, settings: FrameSettings) {
         if self.next_plan_id > self.earlier.last().map_or(0, |(end, _)| *end) {

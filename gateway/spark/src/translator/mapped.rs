@@ -50,7 +50,7 @@ impl Translator<'_> {
         for node in self.tree.descendants(root) {
             if let NodeId::Expr(id) = node
                 && let Expr::Call(call) = &self.tree[id]
-                && let Some(function) = self.client.function_to_link(call)
+                && let Some(function) = self.client.function_to_link(call, self.step.nearest_id)
             {
                 let linked = self.linked_call(function, Call::clone(call))?;
                 self.tree[id] = self.tree[linked].clone();

@@ -119,6 +119,8 @@ pub(crate) struct Translated {
 #[derive(Clone, Copy, Default)]
 struct Step {
     plan_id: Option<i64>,
+    /// That number, or else the one of the nearest step above. It says which of the registered functions the step calls.
+    nearest_id: Option<i64>,
     /// Whether it may name columns of a query around it, so that the session cannot be asked about it.
     is_correlated: bool,
 }
@@ -127,7 +129,7 @@ enum Visit {
     /// `above` are the settings of the step that reads it.
     Enter {
         relation: Option<Bytes>,
-        is_correlated: bool,
+        outer: Step,
         above: FrameSettings,
     },
     Leave {
@@ -185,15 +187,15 @@ impl<'a> Translator<'a> {
     pub(crate) async fn relation(&mut self, relation: Option<&Bytes>) -> Result<Translated, Fault> {
         let (current, outer_settings) = (self.client.frame_settings(), self.step_settings.take());
         let mut visits =
-            vec![Visit::Enter { relation: relation.cloned(), is_correlated: false, above: current.clone() }];
+            vec![Visit::Enter { relation: relation.cloned(), outer: Step::default(), above: current.clone() }];
         let mut done: Vec<Translated> = Vec::new();
         while let Some(visit) = visits.pop() {
             match visit {
-                Visit::Enter { relation, is_correlated, above } => {
+                Visit::Enter { relation, outer, above } => {
                     let bytes = relation.ok_or_else(empty_frame)?;
                     let Relation { common, rel_type } = decode(&bytes)?;
                     let RelationCommon { plan_id, source_info: line, .. } = common.unwrap_or_default();
-                    let step = Step { plan_id, is_correlated };
+                    let step = Step { plan_id, nearest_id: plan_id.or(outer.nearest_id), ..outer };
                     let origin = if line.is_empty() { Origin::Unknown } else { Origin::CallSite(line) };
                     if let Some(frame) = step.plan_id.and_then(|id| self.read_cache((id, bytes.len()))) {
                         done.push(frame);
@@ -209,8 +211,8 @@ impl<'a> Translator<'a> {
                     let settings = (own != current || own != above).then(|| own.clone());
                     visits.push(Visit::Leave { kind, step, origin, first_input: done.len(), settings });
                     for (relation, is_subquery) in inputs.into_iter().rev() {
-                        let is_correlated = is_correlated || is_subquery;
-                        visits.push(Visit::Enter { relation, is_correlated, above: own.clone() });
+                        let outer = Step { is_correlated: step.is_correlated || is_subquery, ..step };
+                        visits.push(Visit::Enter { relation, outer, above: own.clone() });
                     }
                 }
                 Visit::Leave { kind, step, origin, first_input, mut settings } => {
@@ -236,6 +238,8 @@ impl<'a> Translator<'a> {
             }
         }
         (self.origin, self.step_settings) = (Origin::Unknown, outer_settings);
+        // What follows, as the clauses of a merge, belongs to the action.
+        self.step.nearest_id = None;
         let frame = done.pop().ok_or_else(empty_frame)?;
         self.check_foreign_columns(frame.plan)?;
         Ok(frame)

@@ -33,7 +33,7 @@ pub enum Plan {
         /// They hold for all below it, down to the next data frame that has some.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         settings: Option<FrameSettings>,
-        /// Those that its table had when the program read it. Empty for other data frames.
+        /// The names of the columns that its table had when the program read it. Empty for other data frames.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         columns: Vec<String>,
     },
