@@ -171,6 +171,10 @@ def test_jdbc_has_the_types_and_conversions_of_spark(spark):
         assert server.sql('SELECT (SELECT count(*) FROM "my shop".t), (SELECT count(*) FROM public.t)') == "2|1"
         assert rows(spark.read.jdbc(in_shop, "t")) == rows(spark.read.jdbc(in_shop, "(SELECT * FROM t) q")) == [(1,), (1,)]
 
+        codes = spark.read.jdbc(url, "t").select("code")
+        server.sql("ALTER TABLE t DROP COLUMN day")
+        assert rows(codes) == [("7",)]
+
 
 def test_jdbc_writes_are_whole_or_nothing(spark):
     with tempfile.TemporaryDirectory() as folder, processes.Postgres(pathlib.Path(folder) / "server") as server:

@@ -99,12 +99,14 @@ def test_a_stream_finds_its_state_when_the_mode_changes_before_its_start(spark):
         assert spark.read.load("total", "delta").collect() == [(total,)]
 
 
-@pytest.mark.parametrize("kind, text", [("csv", "2026-01-05 03:00:00"), ("json", '{"t": "2026-01-05 03:00:00"}')])
+@pytest.mark.parametrize("kind, text", [
+    ("csv", "2026-01-05 03:00:00"), ("json", '{"t": "2026-01-05 03:00:00"}'), ("xml", "<r><row><t>2026-01-05 03:00:00</t></row></r>")])
 def test_files_are_parsed_in_the_zone_of_the_action_and_folders_in_that_of_the_read(spark, tmp_path, kind, text):
     folder = tmp_path / "rows" / "p=2026-01-05 03%3A00%3A00"
     folder.mkdir(parents=True)
     (folder / "part").write_text(text)
     spark.conf.set(ZONE, "Asia/Tokyo")
-    reads = [spark.read.load(str(folder.parent), kind, "t timestamp, p timestamp", **own) for own in ({}, {"timezone": "Asia/Tokyo"})]
+    tag = {"rowTag": "row"} if kind == "xml" else {}
+    reads = [spark.read.load(str(folder.parent), kind, "t timestamp, p timestamp", **tag, **own) for own in ({}, {"timezone": "Asia/Tokyo"})]
     spark.conf.set(ZONE, "UTC")
     assert [rows.select(F.hour("t"), F.hour("p")).first() for rows in reads] == [(3, 18), (18, 18)]
