@@ -1,5 +1,6 @@
 //! A query, with what it reads besides the tables of the warehouse. Pure.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use lake_engine_base::EngineError;
@@ -26,6 +27,8 @@ pub(super) struct Query {
     pub(super) tree: Option<ast::Query>,
     /// What it reads besides the tables of the warehouse, by the names that it has for them.
     pub(super) lent: Vec<(String, Lendable)>,
+    /// The names among them of registered functions. The client's plan does not have their code.
+    pub(super) registered: BTreeSet<String>,
     pub(super) observed: Vec<Observed>,
     /// Which of its rows a program expects in one task.
     pub(super) partitioning: Option<RequestedPartitioning>,
@@ -44,8 +47,9 @@ impl Query {
 
     /// Whether its plan may be written down: it has no code and no password.
     pub(crate) fn is_plain(&self) -> bool {
-        self.lent.iter().all(|(_, lent)| {
-            matches!(lent, Lendable::Cached(frame) if frame.is_plain)
+        self.lent.iter().all(|(name, lent)| {
+            self.registered.contains(name)
+                || matches!(lent, Lendable::Cached(frame) if frame.is_plain)
                 || matches!(lent, Lendable::Rows(_) | Lendable::Files(_) | Lendable::Known(_))
         })
     }

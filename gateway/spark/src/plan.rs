@@ -292,7 +292,7 @@ async fn command(client: &Client, bytes: &Bytes) -> Result<Work, Fault> {
                 name: unquoted(&name),
                 is_global,
                 replaces,
-                query: translator.translate(input.as_ref()).await?,
+                query: translator.define_view(input.as_ref()).await?,
             })
         }
         // Python sends one at exit and ignores the error. After a success it would not wait for the end of the stream, and

@@ -1,4 +1,6 @@
 """A data frame keeps the views and the variables of UDFs that it was made with."""
+import uuid
+
 import pyspark
 import pytest
 from delta.tables import DeltaTable
@@ -158,3 +160,24 @@ def test_the_clauses_of_a_merge_call_a_later_function_than_its_source(spark):
     spark.udf.register("shifted", lambda value: value + 10, "long")
     DeltaTable.forPath(spark, "numbers").alias("t").merge(source, "t.id = s.id").whenMatchedUpdate(set={"n": "shifted(s.n)"}).execute()
     assert spark.read.load("numbers", "delta").collect() == [(0, 11)]
+
+
+def test_caches_and_views_of_data_frames_keep_their_function(spark):
+    spark.udf.register("shifted", lambda value: value + 1, "long")
+    cached, filled = (spark.range(number, number + 1).selectExpr("shifted(id)").cache() for number in (0, 100))
+    assert values(filled) == [101]
+    spark.range(1).selectExpr("shifted(id) AS id").createTempView("of_frame")
+    spark.sql("SELECT shifted(0)").createTempView("of_query")
+    spark.sql("CREATE TEMP VIEW of_text AS SELECT shifted(0)")
+    spark.udf.register("shifted", lambda value: value + 10, "long")
+    assert values(cached, filled, *map(spark.table, ["of_frame", "of_query", "of_text"])) == [1, 101, 1, 1, 10]
+    assert cached.columns == ["shifted(id)"] and spark.table("of_query").columns == ["shifted(0)"]
+    spark.catalog.clearCache()
+
+
+def test_a_view_with_a_registered_function_reads_a_later_cache(spark):
+    spark.udf.register("new_key", F.udf(lambda: str(uuid.uuid4())).asNondeterministic())
+    keys = spark.range(1).selectExpr("new_key() AS key")
+    keys.createTempView("keys")
+    assert values(keys.cache()) == values(spark.table("keys"))
+    keys.unpersist()

@@ -68,15 +68,21 @@ impl Client {
     /// The registered function of a call that the engine cannot make by its name: an aggregate, one with named arguments, one that
     /// was replaced after the step `plan_id`, or one that hides a built-in, as it does before Spark 4.2.
     pub(crate) fn function_to_link(&self, call: &Call, plan_id: Option<i64>) -> Option<Function> {
-        let is_before_4_2 = self.settings().is_before_4_2;
-        let functions = self.named_functions();
-        let function = &functions.get(&call.name).filter(|_| call.qualifier.is_empty())?.function;
-        let replaced = plan_id.and_then(|id| self.replaced_functions.find(&call.name, id));
-        let is_special = match shadowing_name(&call.name) {
-            Some(_) => is_before_4_2,
-            None => replaced.is_some() || !call.named_arguments.is_empty() || function.kind == Kind::Total,
-        };
-        is_special.then(|| replaced.unwrap_or_else(|| function.clone()))
+        let function = self.registered_function(call, plan_id)?;
+        let is_special = shadowing_name(&call.name).is_some()
+            || plan_id.is_some_and(|id| self.replaced_functions.find(&call.name, id).is_some())
+            || !call.named_arguments.is_empty()
+            || function.kind == Kind::Total;
+        is_special.then_some(function)
+    }
+
+    /// The registered function that a call in the step `plan_id` means.
+    pub(crate) fn registered_function(&self, call: &Call, plan_id: Option<i64>) -> Option<Function> {
+        if !call.qualifier.is_empty() || shadowing_name(&call.name).is_some() && !self.settings().is_before_4_2 {
+            return None;
+        }
+        let current = self.named_functions().get(&call.name)?.function.clone();
+        Some(plan_id.and_then(|id| self.replaced_functions.find(&call.name, id)).unwrap_or(current))
     }
 
     /// Keeps the query of a cached data frame, even after `unpersist()`, until what is returned is dropped.

@@ -17,6 +17,7 @@ use crate::rows::Rows;
 impl Translator<'_> {
     /// The query for the engine to cache, and the data frame that reads it.
     pub(crate) async fn define_cache(&mut self, relation: &Bytes) -> Result<(Query, CachedFrame), Fault> {
+        self.outlives_request = true;
         let Translated { plan, description } = self.relation(Some(relation)).await?;
         // Its trees become parts of later queries, which may have other settings.
         if let Plan::Frame { settings, .. } = &mut self.tree[plan] {

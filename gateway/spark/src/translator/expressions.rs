@@ -279,9 +279,7 @@ impl Translator<'_> {
                 call.arguments.pop();
                 Expr::Call(call)
             }
-            ("ewm", _, [_, _, _]) | ("null_index", _, [_])
-                if self.client.function_to_link(&call, self.step.nearest_id).is_none() =>
-            {
+            ("ewm", _, [_, _, _]) | ("null_index", _, [_]) if self.function_to_link(&call).is_none() => {
                 call.name.insert_str(0, "pandas_");
                 Expr::Call(call)
             }
@@ -323,9 +321,9 @@ impl Translator<'_> {
             // The functions of data frames mean the built-ins by their names.
             (name, ..)
                 if shadowing_name(name).is_none()
-                    && let Some(function) = self.client.function_to_link(&call, self.step.nearest_id) =>
+                    && let Some(function) = self.function_to_link(&call) =>
             {
-                return self.linked_call(function, *call);
+                return self.link_registered(function, *call);
             }
             _ => Expr::Call(call),
         };

@@ -50,13 +50,29 @@ impl Translator<'_> {
         for node in self.tree.descendants(root) {
             if let NodeId::Expr(id) = node
                 && let Expr::Call(call) = &self.tree[id]
-                && let Some(function) = self.client.function_to_link(call, self.step.nearest_id)
+                && let Some(function) = self.function_to_link(call)
             {
-                let linked = self.linked_call(function, Call::clone(call))?;
+                let linked = self.link_registered(function, Call::clone(call))?;
                 self.tree[id] = self.tree[linked].clone();
             }
         }
         Ok(())
+    }
+
+    /// A view or a cache links all registered functions, because their names may be given to others while it lives.
+    pub(super) fn function_to_link(&self, call: &Call) -> Option<Function> {
+        if self.outlives_request {
+            self.client.registered_function(call, self.step.nearest_id)
+        } else {
+            self.client.function_to_link(call, self.step.nearest_id)
+        }
+    }
+
+    pub(super) fn link_registered(&mut self, function: Function, call: Call) -> Result<ExprId, Fault> {
+        let lent_before = self.lent.len();
+        let linked = self.linked_call(function, call)?;
+        self.registered.extend(self.lent.iter().skip(lent_before).map(|(name, _)| name.clone()));
+        Ok(linked)
     }
 
     /// A function of groups gets all their rows as one list, whose fields have the names of the arguments.

@@ -60,6 +60,10 @@ pub(crate) struct Translator<'a> {
     /// A part of the names of all that is lent, so that requests do not meet.
     id: String,
     pub(crate) lent: Vec<(String, Lendable)>,
+    /// The names among them of registered functions.
+    registered: BTreeSet<String>,
+    /// Whether the tree becomes a view or a cache.
+    outlives_request: bool,
     observed: Vec<Observed>,
     /// What settings may change, besides the words of the description.
     triggers: Triggers,
@@ -154,6 +158,8 @@ impl<'a> Translator<'a> {
             tree: Tree::default(),
             id: uuid::Uuid::new_v4().simple().to_string(),
             lent: Vec::new(),
+            registered: BTreeSet::new(),
+            outlives_request: false,
             observed: Vec::new(),
             triggers: Triggers::new(),
             paths: BTreeSet::new(),
@@ -181,6 +187,15 @@ impl<'a> Translator<'a> {
     pub(crate) async fn translate(&mut self, relation: Option<&Bytes>) -> Result<Query, Fault> {
         let frame = self.relation(relation).await?;
         self.finish(frame).await
+    }
+
+    /// The query of a temporary view.
+    ///
+    /// # Errors
+    /// As [`Self::translate`].
+    pub(crate) async fn define_view(&mut self, relation: Option<&Bytes>) -> Result<Query, Fault> {
+        self.outlives_request = true;
+        self.translate(relation).await
     }
 
     /// Adds a data frame to the tree. It may have any number of steps, so this does not call itself.
@@ -263,7 +278,8 @@ impl<'a> Translator<'a> {
     /// A text with all that was lent for it.
     pub(crate) fn statement(&self, text: String) -> Result<Query, Fault> {
         self.client.check_triggers(&self.triggers)?;
-        Ok(Query { text, tree: None, lent: self.lent.clone(), observed: self.observed.clone(), partitioning: None })
+        let (lent, registered) = (self.lent.clone(), self.registered.clone());
+        Ok(Query { text, tree: None, lent, registered, observed: self.observed.clone(), partitioning: None })
     }
 
     /// Gives the tables in the SQL of expressions the names that the engine has.
