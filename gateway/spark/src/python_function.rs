@@ -4,7 +4,8 @@ use arrow::datatypes::Schema;
 use bytes::Bytes;
 use lake_engine_base::EngineError;
 use lake_engine_base::batches::stream;
-use lake_proto::Fault;
+use lake_engine_operators::python::Chaining;
+use lake_proto::{ErrorCode, Fault};
 use lake_spark_proto::common_inline_user_defined_function::Function as Sent;
 use lake_spark_proto::expression::ExprType;
 use lake_spark_proto::{CommonInlineUserDefinedFunction, Expression};
@@ -64,11 +65,13 @@ pub(super) struct Conversions {
 
 impl Function {
     /// # Errors
-    /// `invalid-job` (code `spark-unsupported`) for functions of a kind that is not run here.
+    /// `invalid-job` for functions of a language or kind that is not run here.
     pub(crate) fn parse(sent: &CommonInlineUserDefinedFunction) -> Result<Self, Fault> {
         let name = sent.function_name.clone();
         let Some(Sent::PythonUdf(python)) = &sent.function else {
-            return Err(unsupported(&format!("the function {name} in Scala or Java"), "write it in Python"));
+            // Programs catch the `AnalysisException` that Spark raises when it lacks the class.
+            let refusal = unsupported(&format!("the function {name} in Scala or Java"), "write it in Python");
+            return Err(Fault::new(refusal.class, ErrorCode::SqlUnsupported, refusal.message));
         };
         let kind = match python.eval_type {
             100 | 101 | 200 | 204 | 250 | 251 => Kind::Values,
@@ -101,6 +104,12 @@ impl Function {
         // Table functions are sent as nondeterministic unless their author says otherwise.
         let (number, is_deterministic) = (python.eval_type, sent.deterministic || kind == Kind::Table);
         Ok(Self { name, kind, is_deterministic, number, command, version, returns, names, options: Map::new() })
+    }
+
+    /// Only functions of rows have one. Those of pandas and Arrow fail at a result of another type than declared.
+    pub(super) fn chaining(&self) -> Option<Chaining> {
+        let has_named_arguments = self.names.iter().any(Option::is_some);
+        matches!(self.number, 100 | 101).then_some(Chaining { eval_type: self.number, has_named_arguments })
     }
 
     /// The message by which a process learns the function. It gives rows with these columns, of groups with so many `keys`.

@@ -425,6 +425,14 @@ def test_a_table_of_a_database_is_replaced_by_rows_that_were_read_from_it(spark)
 
 
 @pytest.mark.parametrize("settings", [{}, {"spark.lake.clusterAbove": "1g"}], ids=["workers", "program"])
+def test_a_function_passes_its_objects_on_workers_and_runs_once(spark, orders):
+    seen = spark.sparkContext.accumulator(0)
+    digits, count = F.udf(lambda number: seen.add(1) or list(str(number))), F.udf(lambda items: len(items), "int")
+    listed = orders.withColumn("digits", digits("id"))
+    found = listed.where("k = 0").select("id", count("digits")).union(listed.where("k <> 0").select("id", count("digits")))
+    assert rows(found) == [(row[0], len(str(row[0]))) for row in ROWS] and seen.value == len(ROWS)
+
+
 def test_a_merge_calls_the_functions_of_its_source_once(spark, orders):
     from delta.tables import DeltaTable
 

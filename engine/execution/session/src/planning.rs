@@ -4,6 +4,7 @@ mod barriers;
 mod demand;
 mod fallible;
 mod plain;
+mod python_chains;
 pub(crate) mod recursion;
 mod row_ids;
 mod sharing;
@@ -29,6 +30,7 @@ use lake_engine_base::{EngineError, ErrorCode, Result, dialect};
 use lake_engine_operators::spilling_joins::{MAX_BUILD_BYTES, passes_order, spills_cheaply};
 use lake_engine_sql::repeated_plans::align_repetitions;
 
+pub use self::python_chains::chain_python_calls;
 pub use self::row_ids::parallel::is_union_of_runs;
 pub use crate::join_order::sizes::{
     estimated_join_pairs, estimated_scan_bytes, estimated_sort_bytes, has_costly_rows, row_bytes,

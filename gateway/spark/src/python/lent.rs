@@ -57,7 +57,8 @@ pub(crate) async fn called(client: &Client, name: &str, function: &Function) -> 
     let columns = Arc::new(Schema::new(vec![Field::new("value", plain(&returns), true)]));
     let ready = ready(client, function, columns, 0, pool)?;
     let ended = CancellationToken::new();
-    let called = Called::new(name, returns, ready, ended.clone()).with_determinism(function.is_deterministic);
+    let called = Called::new(name, returns, ready, ended.clone());
+    let called = called.with_determinism(function.is_deterministic).with_chaining(function.chaining());
     Ok(client.lend_function(ScalarUDF::from(called), ended.drop_guard()))
 }
 

@@ -35,7 +35,7 @@ struct WireCall {
 }
 
 /// A function as SQL calls it.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Called {
     name: String,
     signature: Signature,
@@ -43,23 +43,71 @@ pub struct Called {
     pub(super) function: Ready,
     /// Only the resolver asks, so the bytes of a plan do not have it.
     is_deterministic: bool,
+    /// Only the gateway chains functions, so the bytes of a plan do not have it either.
+    chaining: Option<Chaining>,
     /// When its query has ended, or its task.
     ended: CancellationToken,
 }
 
+/// What decides whether a function of rows gets the result of another without a conversion.
+#[derive(Debug, Clone, Copy)]
+pub struct Chaining {
+    /// Spark's number for the kind of the function. Both must have the same.
+    pub eval_type: i32,
+    /// A named argument is always converted.
+    pub has_named_arguments: bool,
+}
+
 impl Called {
+    /// The field of a pair with the result in its declared type.
+    pub const VALUE: &str = "value";
+    /// The one with the pickled object. It is NULL where the value gives the same.
+    pub const OBJECT: &str = "object";
+
     /// It takes any arguments, and gives `returns`.
     pub fn new(name: &str, returns: DataType, function: Ready, ended: CancellationToken) -> Self {
         // Volatile functions are neither called while a plan is made nor remembered, and each call stays one.
         let any = vec![TypeSignature::Nullary, TypeSignature::VariadicAny];
         let signature = Signature::one_of(any, Volatility::Volatile);
-        Self { name: name.to_owned(), signature, returns, function, is_deterministic: true, ended }
+        Self { name: name.to_owned(), signature, returns, function, is_deterministic: true, chaining: None, ended }
     }
 
     /// With what its author has declared: PySpark's `asNondeterministic()` makes it false.
     #[must_use]
     pub fn with_determinism(self, is_deterministic: bool) -> Self {
         Self { is_deterministic, ..self }
+    }
+
+    /// With what [`Self::are_chained`] needs to know.
+    #[must_use]
+    pub fn with_chaining(self, chaining: Option<Chaining>) -> Self {
+        Self { chaining, ..self }
+    }
+
+    /// Whether Spark gives `outer` the object that `inner` returns, where that is its only argument.
+    pub fn are_chained(outer: &ScalarUDF, inner: &ScalarUDF) -> bool {
+        let chaining = |function: &ScalarUDF| function.inner().downcast_ref::<Self>()?.chaining;
+        let both = chaining(outer).zip(chaining(inner));
+        both.is_some_and(|(outer, inner)| outer.eval_type == inner.eval_type && !outer.has_named_arguments)
+    }
+
+    /// The same function with a pair as its result, which is a struct of [`Self::VALUE`] and [`Self::OBJECT`].
+    ///
+    /// `None` for a function that is not in Python.
+    pub fn giving_pairs(function: &ScalarUDF) -> Option<ScalarUDF> {
+        let called = function.inner().downcast_ref::<Self>()?;
+        let (value, object) =
+            (Field::new(Self::VALUE, called.returns.clone(), true), Field::new(Self::OBJECT, DataType::Binary, true));
+        let returns = DataType::Struct(vec![value, object].into());
+        let mut function = called.function.with_flag("gives_pairs");
+        function.columns = Arc::new(Schema::new(vec![Field::new(Self::VALUE, plain(&returns), true)]));
+        Some(Self { returns, function, ..called.clone() }.into())
+    }
+
+    /// The same function of what [`Self::giving_pairs`] gives.
+    pub fn taking_pairs(function: &ScalarUDF) -> Option<ScalarUDF> {
+        let called = function.inner().downcast_ref::<Self>()?;
+        Some(Self { function: called.function.with_flag("takes_pairs"), ..called.clone() }.into())
     }
 
     /// Whether it is a function in Python that was declared nondeterministic.

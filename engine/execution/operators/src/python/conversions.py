@@ -23,6 +23,8 @@ VECTOR = "struct<type:tinyint,size:int,indices:array<int>,values:array<double>>"
 VARIANT = "struct<json:string,variant:void>"
 # Spark's client leaves the values of these types to Arrow, in both directions.
 UNCONVERTED = (pa.bool_(), pa.int8(), pa.int16(), pa.int32(), pa.int64(), pa.float32(), pa.float64(), pa.date32())
+# The Python types whose values a column keeps as they are, unless an integer is too large for it.
+LOSSLESS = {pa.bool_(): bool, pa.string(): str, pa.float64(): float, **dict.fromkeys((pa.int8(), pa.int16(), pa.int32(), pa.int64()), int)}
 # The pickled classes of the program's user-defined types, by the name of the field that marks their values.
 user_types: dict[str, bytes] = {}
 
@@ -74,6 +76,31 @@ def column_from_python(values: list[Any], schema: pa.Schema) -> pa.Array:
             raise error from None
 
 
+def to_pairs(column: pa.Array, objects: list[Any]) -> pa.Array:
+    """The results of a function, each with its pickled object if the column would give another one back."""
+    own = LOSSLESS.get(column.type)
+    is_lossless = set(map(type, objects)) <= {own, type(None)} and (own is not int or column.to_pylist() == objects)
+    pickles = pa.nulls(len(objects), pa.binary()) if is_lossless else joined(pa.array(map(dump, objects), pa.binary()))
+    return pa.StructArray.from_arrays([column, pickles], ["value", "object"])
+
+
+def from_pairs(pairs: pa.StructArray) -> Iterable[Any]:
+    values, pickles = pairs.flatten()
+    if pickles.null_count == len(pairs):
+        return column_to_python(values)
+    # A batch may have rows of several calls of `to_pairs`.
+    plain = iter(column_to_python(values.filter(pickles.is_null())))
+    return [next(plain) if pickled is None else pickle.loads(pickled) for pickled in pickles.to_pylist()]
+
+
+def dump(value: Any) -> bytes:
+    try:
+        return pickle.dumps(value)
+    except (pickle.PicklingError, AttributeError):
+        # Its class has come with the function, so no module has it.
+        return bytes(importlib.import_module("pyspark.cloudpickle").dumps(value))
+
+
 class Pandas:
     """Converts by the settings of a session. Times have no zone, but are in that of the session."""
 
@@ -105,6 +132,8 @@ class Pandas:
             return joined(values.cast(kind))
         if isinstance(values, pd.DataFrame) and pa.types.is_struct(kind):
             fields = list(kind)
+            if not fields:
+                return pa.array([{}] * len(values), kind)
             by_name = any(isinstance(label, str) for label in values.columns)
             columns = [values[field.name] for field in fields] if by_name else columns_of(values, [field.name for field in fields])
             return pa.StructArray.from_arrays([self.array(column, field.type) for column, field in zip(columns, fields)], fields=fields)

@@ -21,7 +21,7 @@ use lake_engine_base::{EngineError, ErrorCode};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
-pub use self::calls::Called;
+pub use self::calls::{Called, Chaining};
 pub use self::need::{Need, need, record_accumulator_updates};
 pub use self::parts::{PythonMapExec, is_table, opened, table};
 pub use self::pool::Pool;

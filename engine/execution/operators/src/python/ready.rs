@@ -38,7 +38,7 @@ pub struct Pickled {
 }
 
 /// A function with all that its processes need.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Ready {
     pub(super) name: String,
     /// By which a process knows that it has learned it.
@@ -100,6 +100,13 @@ impl Ready {
             environment,
             task: None,
         }
+    }
+
+    /// Another function for processes, whose message has this word as a further part.
+    pub(super) fn with_flag(&self, flag: &'static str) -> Self {
+        let length = u32::try_from(flag.len()).unwrap_or_default().to_le_bytes();
+        let message = [self.message.as_ref(), &length, flag.as_bytes()].concat().into();
+        Self { id: format!("{}+{flag}", self.id), message, ..self.clone() }
     }
 
     /// # Errors

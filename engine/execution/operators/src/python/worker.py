@@ -113,6 +113,8 @@ class Function:
         self.kind: int = settings["kind"]
         self.names: list[str | None] = settings["names"]
         self.keys: int = settings["keys"]
+        # Functions of a chain pass pairs, as `python_chains.rs` describes.
+        self.takes_pairs, self.gives_pairs = "takes_pairs" in settings, "gives_pairs" in settings
         # The gateway of an earlier release sends only the zone.
         self.pandas = conversions.Pandas(settings["zone"], settings.get("converts_safely", True))
         self.batch_rows: int = settings.get("batch_rows") or sys.maxsize
@@ -156,7 +158,7 @@ class Function:
             self.check_length(values, rows, "RESULT_LENGTH_MISMATCH_FOR_SCALAR_ITER_PANDAS_UDF")
         else:
             values = concatenated([self.of_vectors(part, len(columns), kind) for part in self.slices(batch)], kind)
-        return pa.record_batch([values], schema=self.schema)
+        return pa.record_batch([values], names=self.schema.names) if self.gives_pairs else pa.record_batch([values], schema=self.schema)
 
     def slices(self, batch: pa.RecordBatch) -> list[pa.RecordBatch]:
         return [batch.slice(start, min(self.batch_rows, batch.num_rows - start)) for start in range(0, batch.num_rows, self.batch_rows)]
@@ -195,10 +197,11 @@ class Function:
         """Plain Python values, as Spark's client makes them of Arrow."""
         if rows == 0:
             return pa.array([], type=self.schema.field(0).type)
-        arguments = conversions.to_python(columns, rows)
+        arguments = zip(conversions.from_pairs(columns[0])) if self.takes_pairs else conversions.to_python(columns, rows)
         call, has_names = self.call, self.names not in ([], [None] * len(columns))
         values = [self.called(row) for row in arguments] if has_names else [call(*row) for row in arguments]
-        return conversions.column_from_python(self.declared(values, self.schema.field(0).type), self.schema)
+        column = conversions.column_from_python(self.declared(values, self.schema.field(0).type), self.schema)
+        return conversions.to_pairs(column, values) if self.gives_pairs else column
 
     def total(self, rows: pa.StructArray, kind: pa.DataType) -> pa.Array:
         """One value for the rows of a group."""
@@ -384,12 +387,13 @@ def split(parts: list[pa.RecordBatch], keys: int) -> tuple[pa.Table, pa.Table]:
     return table.select(range(1, keys + 1)), table.select(range(keys + 1, table.num_columns))
 
 
-def cut(body: bytes, parts: int) -> list[bytes]:
-    found = []
-    for _ in range(parts):
-        end = 4 + struct.unpack("<I", body[:4])[0]
-        found.append(body[4:end])
-        body = body[end:]
+def cut(body: bytes) -> list[bytes]:
+    """The parts of a message, each of which follows its length."""
+    found, start = [], 0
+    while start < len(body):
+        end = start + 4 + struct.unpack_from("<I", body, start)[0]
+        found.append(body[start + 4:end])
+        start = end
     return found
 
 
@@ -428,8 +432,8 @@ def answer(letter: bytes, body: bytes = b"") -> None:
 
 
 def learn(body: bytes) -> Function:
-    about, schema, command = cut(body, 3)
-    settings = json.loads(about)
+    about, schema, command, *flags = cut(body)
+    settings = json.loads(about) | {flag.decode(): True for flag in flags}
     return (TableFunction if settings["kind"] in TABLES else Function)(settings, schema, command)
 
 
@@ -460,7 +464,7 @@ def main() -> None:
                 if known == b"0":
                     functions.clear()
             elif letter == b"A":
-                variables, archive = cut(body, 2)
+                variables, archive, *_ = cut(body)
                 task.install(*json.loads(variables), archive)
             elif letter == b"F":
                 functions[called], is_loading = learn(body), False

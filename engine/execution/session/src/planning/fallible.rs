@@ -152,19 +152,20 @@ fn is_movable(value: &Expr) -> bool {
     let mut nodes = 0;
     let is_fixed = value.exists(|part| {
         nodes += 1;
-        Ok(match part {
-            _ if nodes > MAX_NODES => true,
-            Expr::ScalarFunction(call) if call.func.inner().is::<Called>() => Called::is_nondeterministic(&call.func),
-            Expr::Exists(_)
-            | Expr::InSubquery(_)
-            | Expr::ScalarSubquery(_)
-            | Expr::SetComparison(_)
-            | Expr::HigherOrderFunction(_)
-            | Expr::OuterReferenceColumn(..) => true,
-            other => other.is_volatile_node(),
-        })
+        let is_bound =
+            matches!(part, Expr::HigherOrderFunction(_) | Expr::ScalarSubquery(_) | Expr::OuterReferenceColumn(..));
+        Ok(nodes > MAX_NODES || is_bound || is_random_or_join(part))
     });
     is_fixed.is_ok_and(|is_fixed| !is_fixed)
+}
+
+/// Whether a part of a value is nondeterministic, or a subquery that becomes a join.
+pub(super) fn is_random_or_join(part: &Expr) -> bool {
+    match part {
+        Expr::ScalarFunction(call) if call.func.inner().is::<Called>() => Called::is_nondeterministic(&call.func),
+        Expr::Exists(_) | Expr::InSubquery(_) | Expr::SetComparison(_) => true,
+        other => other.is_volatile_node(),
+    }
 }
 
 pub(super) fn project(items: Vec<Expr>, input: LogicalPlan) -> Result<LogicalPlan> {

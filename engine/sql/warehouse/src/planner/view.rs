@@ -27,6 +27,7 @@ use lake_engine_delta::DeltaTableProvider;
 use lake_engine_delta::scan::char_comparisons::CharComparisons;
 use lake_engine_models::scores;
 use lake_engine_operators::python::Called;
+use lake_engine_session::planning::chain_python_calls;
 use lake_engine_session::planning::view::view_size;
 pub(crate) use lake_engine_session::planning::view::{PlannedView, reads_view, view_plan};
 use lake_engine_sql::legacy_times::mark_patterns;
@@ -41,7 +42,7 @@ use lake_engine_version1::byte_texts::with_bytes;
 use lake_engine_version1::doubles::beside_doubles;
 use lake_engine_version1::local_times::in_zone;
 use lake_job::{Language, TableName};
-use lake_syntax::{SCHEMA_EVOLUTION, StatementKind, ViewBody};
+use lake_syntax::{Plan, SCHEMA_EVOLUTION, StatementKind, Transform, ViewBody};
 
 pub(crate) use self::restriction::restricted;
 use super::names::{Catalogs, Names, Own};
@@ -97,6 +98,7 @@ pub(crate) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
     if let Query::Tree(query) = query {
         Box::pin(names.open_ahead(query, &state.config_options().catalog.default_schema)).await?;
     }
+    let has_python = !names.own.functions.is_empty();
     let planned = match Box::pin(with_feeds(names, state.config_options(), query)).await? {
         // Functions that are written in Spark's SQL would mean something else here.
         Query::Tree(query) if language == Language::Postgres => {
@@ -113,6 +115,9 @@ pub(crate) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
             let sources = RandomSources { is_nondeterministic: Called::is_nondeterministic };
             state.config_mut().set_extension(Arc::new(sources));
             names.bypass_temporary_views(&mut query);
+            if has_python {
+                mark_repartitions(&mut query);
+            }
             match state.config().get_extension::<JobNaming>() {
                 Some(_) => Box::pin(resolve_job_query(&state, &query)).await,
                 None => Box::pin(resolve_query(&state, &query)).await,
@@ -130,6 +135,7 @@ pub(crate) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
         Ok(plan) => {
             PlanSize::measure(&plan, view_size)?;
             let plan = Box::pin(scores::answer(plan, &context, || Ok(context.clone()))).await?;
+            let plan = if has_python { chain_python_calls(plan)? } else { plan };
             let has_time = asks_for_time(&plan)?;
             let mut plan = rounded(with_constants(names, plan, &state)?, &state)?;
             plan = CharComparisons { view_plan }.analyze(plan, state.config_options())?;
@@ -143,6 +149,19 @@ pub(crate) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
             Ok(Planned { plan, context, has_time })
         }
         Err(error) => Err(Box::pin(errors::explained(names, query, error)).await),
+    }
+}
+
+/// Puts a limit without bounds above each `repartition`, for [`chain_python_calls`]. The resolver leaves nothing of that step.
+fn mark_repartitions(query: &mut Arc<lake_syntax::Query>) {
+    for id in query.tree.plan_ids() {
+        if let Plan::Transform { transform, .. } = &query.tree[id]
+            && matches!(**transform, Transform::Repartition { .. })
+        {
+            let tree = &mut Arc::make_mut(query).tree;
+            let input = tree.add_plan(tree[id].clone(), tree.origin(id).clone());
+            tree[id] = Plan::Limit { input, offset: None, limit: None };
+        }
     }
 }
 
