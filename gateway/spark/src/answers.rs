@@ -200,7 +200,10 @@ fn is_change(work: &Work) -> bool {
 async fn name_function(client: &Client, function: &Function) -> Result<(), Fault> {
     let name = function.name.to_lowercase();
     if function.kind == Kind::Table {
-        client.table_functions.lock().insert(name, function.clone());
+        let older = client.table_functions.lock().insert(name.clone(), function.clone());
+        if let Some(older) = older.filter(|older| older != function) {
+            client.replaced_table_functions.insert(client.settings_history.lock().next_plan_id(), &name, older);
+        }
         return Ok(());
     }
     // An older one of this name is taken away before there is a new one.

@@ -95,6 +95,7 @@ pub(super) struct Client {
     has_abandoned: AtomicBool,
     named_functions: Mutex<BTreeMap<String, NamedFunction>>,
     pub(super) replaced_functions: ReplacedFunctions,
+    pub(super) replaced_table_functions: ReplacedFunctions,
     /// Those of `spark.udtf.register`, by their names in lower case.
     pub(super) table_functions: Mutex<BTreeMap<String, Function>>,
     pub(super) persisted: Mutex<BTreeMap<FrameKey, PersistedFrame>>,
@@ -162,6 +163,7 @@ impl Client {
             has_abandoned: AtomicBool::new(false),
             named_functions: Mutex::default(),
             replaced_functions: ReplacedFunctions::default(),
+            replaced_table_functions: ReplacedFunctions::default(),
             table_functions: Mutex::default(),
             persisted: Mutex::default(),
             local_checkpoints: Mutex::default(),

@@ -181,3 +181,15 @@ def test_a_view_with_a_registered_function_reads_a_later_cache(spark):
     keys.createTempView("keys")
     assert values(keys.cache()) == values(spark.table("keys"))
     keys.unpersist()
+
+
+def test_a_query_keeps_the_table_function_that_had_the_name(spark):
+    queries = []
+    for number in (1, 2):
+        class Constant:
+            def eval(self, value=number):
+                yield (value,)
+
+        spark.udtf.register("constant", F.udtf(Constant, returnType="n int"))
+        queries.append(spark.sql("SELECT * FROM constant()"))
+    assert values(*queries) == [1, 2]

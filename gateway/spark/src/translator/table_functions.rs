@@ -129,7 +129,9 @@ impl Translator<'_> {
             })
         };
         let (id, call, function) = calls(root).find(|(id, ..)| calls(*id).count() == 1)?;
-        Some((id, Call::clone(call), function.clone()))
+        let replaced =
+            self.step.nearest_id.and_then(|step| self.client.replaced_table_functions.find(&call.name, step));
+        Some((id, Call::clone(call), replaced.unwrap_or_else(|| function.clone())))
     }
 
     /// The rows of `TABLE(…)`, and how they are divided. The root of any other subquery is neither a table nor an alias.
