@@ -106,10 +106,10 @@ impl Function {
         Ok(Self { name, kind, is_deterministic, number, command, version, returns, names, options: Map::new() })
     }
 
-    /// Only functions of rows have one. Those of pandas and Arrow fail at a result of another type than declared.
+    /// `None` but for a function of rows. The others mostly fail at a result of another type than they declare.
     pub(super) fn chaining(&self) -> Option<Chaining> {
-        let has_named_arguments = self.names.iter().any(Option::is_some);
-        matches!(self.number, 100 | 101).then_some(Chaining { eval_type: self.number, has_named_arguments })
+        let may_take_pairs = self.names.iter().all(Option::is_none);
+        matches!(self.number, 100 | 101).then_some(Chaining { eval_type: self.number, may_take_pairs })
     }
 
     /// The message by which a process learns the function. It gives rows with these columns, of groups with so many `keys`.

@@ -1,6 +1,7 @@
 """The values that a plain function in Python gets and gives, with and without the converters of Spark's client."""
 import datetime
 import decimal
+import re
 import uuid
 from typing import Any
 
@@ -73,6 +74,23 @@ def test_a_function_gets_the_object_that_another_returns(spark: SparkSession, us
     assert sorted(row[0] for row in both.union(both.select(twice(both[0]))).collect()) == ["16", "4", "4", "44", "8", "8"]
     assert sorted(rows.selectExpr("'x' AS a").union(doubled.select("a")).select("a", shown("a")).collect()) == [("4", "4"), ("x", "'x'")]
     assert rows.withColumn("a", udf(lambda value: value * 2).asNondeterministic()("id")).select(shown("a")).collect() == [("'4'",)]
+
+
+def test_chains_hold_in_long_and_repeated_data_frames(spark: SparkSession) -> None:
+    twice, shown, rows = F.udf(lambda value: value * 2), F.udf(lambda value: repr(value)), spark.range(2, 3)
+    nested = rows.withColumn("a", twice(twice("id"))).select(shown("a"))
+    assert nested.union(nested).collect() == [("8",)] * 2
+    for first in (rows.select(twice(twice("id")).alias("a")), rows.select(twice("id").alias("a")).withColumn("a", twice("a"))):
+        mixed = first.union(rows.selectExpr("'x' AS a"))
+        for _ in range(2):
+            mixed = mixed.select(twice("a").alias("a")).union(mixed.select(twice("a").alias("a")))
+        assert sorted(mixed.select(shown("a")).collect()) == [("'xxxx'",)] * 4 + [("32",)] * 4
+    long = rows.withColumn("a", twice("id")).withColumn("b", shown("a"))
+    for number in range(10):
+        long = long.withColumn(f"k{number}", F.lit(number))
+    assert long.withColumn("n", F.explode(F.array(F.lit(1)))).select("b").collect() == [("4",)]
+    match = F.udf(lambda text: re.search("a", text))
+    assert rows.select(F.udf(lambda found: found is not None, "boolean")(match(F.lit("a")))).collect() == [(True,)]
 
 
 def test_a_function_runs_once_for_all_that_take_its_objects(spark: SparkSession) -> None:

@@ -433,6 +433,7 @@ def test_a_function_passes_its_objects_on_workers_and_runs_once(spark, orders):
     assert rows(found) == [(row[0], len(str(row[0]))) for row in ROWS] and seen.value == len(ROWS)
 
 
+@pytest.mark.parametrize("settings", [{}, {"spark.lake.clusterAbove": "1g"}], ids=["workers", "program"])
 def test_a_merge_calls_the_functions_of_its_source_once(spark, orders):
     from delta.tables import DeltaTable
 

@@ -42,7 +42,12 @@ impl Translator<'_> {
                 (None, _) => return Err(unsupported("an argument without a name after a named one", "name it, too")),
             }
         }
-        self.linked_call(function, Call { is_distinct: sent.is_distinct, ..call })
+        let id = self.linked_call(function, Call { is_distinct: sent.is_distinct, ..call })?;
+        // It may equal a registered function, but here the plan has its code.
+        if let Expr::Call(call) = &self.tree[id] {
+            self.registered.remove(&call.name);
+        }
+        Ok(id)
     }
 
     /// Replaces the calls of registered functions that the engine cannot make by their names.

@@ -54,14 +54,14 @@ pub struct Called {
 pub struct Chaining {
     /// Spark's number for the kind of the function. Both must have the same.
     pub eval_type: i32,
-    /// A named argument is always converted.
-    pub has_named_arguments: bool,
+    /// False if an argument has a name, because Spark converts those, or if it takes pairs already.
+    pub may_take_pairs: bool,
 }
 
 impl Called {
     /// The field of a pair with the result in its declared type.
     pub const VALUE: &str = "value";
-    /// The one with the pickled object. It is NULL where the value gives the same.
+    /// The field of a pair with the pickled object. It is NULL where the value gives the same.
     pub const OBJECT: &str = "object";
 
     /// It takes any arguments, and gives `returns`.
@@ -84,11 +84,14 @@ impl Called {
         Self { chaining, ..self }
     }
 
+    /// Whether it can be the outer function of a chain.
+    pub fn may_take_pairs(function: &ScalarUDF) -> bool {
+        chaining_of(function).is_some_and(|chaining| chaining.may_take_pairs)
+    }
+
     /// Whether Spark gives `outer` the object that `inner` returns, where that is its only argument.
     pub fn are_chained(outer: &ScalarUDF, inner: &ScalarUDF) -> bool {
-        let chaining = |function: &ScalarUDF| function.inner().downcast_ref::<Self>()?.chaining;
-        let both = chaining(outer).zip(chaining(inner));
-        both.is_some_and(|(outer, inner)| outer.eval_type == inner.eval_type && !outer.has_named_arguments)
+        chaining_of(outer).zip(chaining_of(inner)).is_some_and(|(outer, inner)| outer.eval_type == inner.eval_type)
     }
 
     /// The same function with a pair as its result, which is a struct of [`Self::VALUE`] and [`Self::OBJECT`].
@@ -107,7 +110,8 @@ impl Called {
     /// The same function of what [`Self::giving_pairs`] gives.
     pub fn taking_pairs(function: &ScalarUDF) -> Option<ScalarUDF> {
         let called = function.inner().downcast_ref::<Self>()?;
-        Some(Self { function: called.function.with_flag("takes_pairs"), ..called.clone() }.into())
+        let chaining = called.chaining.map(|chaining| Chaining { may_take_pairs: false, ..chaining });
+        Some(Self { function: called.function.with_flag("takes_pairs"), chaining, ..called.clone() }.into())
     }
 
     /// Whether it is a function in Python that was declared nondeterministic.
@@ -181,6 +185,10 @@ impl ScalarUDFImpl for Called {
         let values = block_in_place(|| runtime.block_on(call))?;
         Ok(ColumnarValue::Array(cast(&values, &self.returns)?))
     }
+}
+
+fn chaining_of(function: &ScalarUDF) -> Option<Chaining> {
+    function.inner().downcast_ref::<Called>()?.chaining
 }
 
 /// Arguments as rows in the types of Spark. Without any there is a column that only counts them.

@@ -1,6 +1,7 @@
 """Columns of Arrow as the values and series that functions take in Spark, and back. `worker.py` loads this text as a module."""
 from __future__ import annotations
 
+import contextlib
 import importlib.util
 import inspect
 import itertools
@@ -11,6 +12,7 @@ from typing import Any
 
 import pandas as pd
 import pyarrow as pa
+from pyspark import cloudpickle
 from pyspark.errors import PySparkRuntimeError, PySparkTypeError, PySparkValueError
 from pyspark.errors.error_classes import ERROR_CLASSES_MAP
 from pyspark.sql import types
@@ -93,12 +95,12 @@ def from_pairs(pairs: pa.StructArray) -> Iterable[Any]:
     return [next(plain) if pickled is None else pickle.loads(pickled) for pickled in pickles.to_pylist()]
 
 
-def dump(value: Any) -> bytes:
-    try:
-        return pickle.dumps(value)
-    except (pickle.PicklingError, AttributeError):
-        # Its class has come with the function, so no module has it.
-        return bytes(importlib.import_module("pyspark.cloudpickle").dumps(value))
+def dump(value: Any) -> bytes | None:
+    """Only the slower cloudpickle finds a class that has come with the function. Neither can pickle a generator."""
+    for dumps in (pickle.dumps, cloudpickle.dumps):
+        with contextlib.suppress(Exception):
+            return bytes(dumps(value))
+    return None
 
 
 class Pandas:

@@ -60,20 +60,23 @@ type SharedColumns = BTreeMap<SharedId, BTreeMap<usize, ScalarUDF>>;
 struct Chains {
     wanted: SharedColumns,
     to_expose: SharedColumns,
-    /// For each node from the root to the one at hand, whether it is a generator.
-    are_generators: Vec<bool>,
+    /// For each node from the root to the one at hand, the positions of the input columns that it unnests.
+    unnested: Vec<Vec<usize>>,
 }
 
 impl TreeNodeRewriter for Chains {
     type Node = LogicalPlan;
 
     fn f_down(&mut self, node: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
-        self.are_generators.push(matches!(node, LogicalPlan::Unnest(_)));
+        self.unnested.push(match &node {
+            LogicalPlan::Unnest(unnest) => unnest.list_type_columns.iter().map(|(index, _)| *index).collect(),
+            _ => Vec::new(),
+        });
         Ok(Transformed::no(node))
     }
 
     fn f_up(&mut self, node: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
-        self.are_generators.pop();
+        self.unnested.pop();
         if let Some(columns) = as_shared(&node).and_then(|shared| self.to_expose.get(&shared.id)).cloned() {
             return self.expose_in_shared(node, &columns).map(Transformed::yes);
         }
@@ -86,19 +89,20 @@ impl TreeNodeRewriter for Chains {
 
 impl Chains {
     fn chain_in_node(&mut self, node: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
-        // Spark computes the argument of a generator in that node, which it does not merge with a projection.
         let mut input = match &node {
-            LogicalPlan::Projection(projection) if self.are_generators.last() != Some(&true) => {
-                Some(LogicalPlan::clone(&projection.input))
-            }
+            LogicalPlan::Projection(projection) => Some(LogicalPlan::clone(&projection.input)),
             LogicalPlan::Filter(filter) => Some(LogicalPlan::clone(&filter.input)),
             _ => None,
         };
         let (names, columns) = (NamePreserver::new(&node), columns_of(&node));
+        let (unnested, mut positions) = (self.unnested.last().cloned().unwrap_or_default(), 0..);
         let node = node.map_expressions(|expression| {
+            // Spark computes the argument of a generator in that node, which it does not merge with a projection.
+            let is_unnested = positions.next().is_some_and(|position| unnested.contains(&position));
             let name = names.save(&expression);
             let chained = expression.transform_up(|part| {
-                Ok(self.chain_call(&part, input.as_mut())?.map_or(Transformed::no(part), Transformed::yes))
+                let input = input.as_mut().filter(|_| !is_unnested);
+                Ok(self.chain_call(&part, input)?.map_or(Transformed::no(part), Transformed::yes))
             })?;
             Ok(chained.update_data(|expression| name.restore(expression)))
         })?;
@@ -177,8 +181,9 @@ impl Chains {
             }
             // An earlier reader has left the pairs.
             Some(Expr::ScalarFunction(field)) if field.name() == "get_field" => {
-                let is_pair = |column: &&Expr| pair_source(&input, column).is_some_and(|inner| is_merged(outer, inner));
-                (field.args.first().filter(is_pair).cloned(), false)
+                let pair = field.args.first().and_then(Expr::try_as_col).filter(|column| column.name.starts_with(PAIR));
+                let inner = pair.and_then(|pair| source_function(&input, input.schema().maybe_index_of_column(pair)?));
+                (pair.cloned().map(Expr::Column).filter(|_| inner.is_some_and(|inner| is_merged(outer, inner))), false)
             }
             _ => return Ok(None),
         };
@@ -239,21 +244,17 @@ const fn is_mark(limit: &Limit) -> bool {
 fn as_outer_call(value: &Expr) -> Option<(&ScalarUDF, &Expr)> {
     let Expr::ScalarFunction(ScalarFunction { func, args }) = value else { return None };
     let [argument] = args.as_slice() else { return None };
-    func.inner().is::<Called>().then(|| (func.as_ref(), without_alias(argument)))
+    Called::may_take_pairs(func).then(|| (func.as_ref(), without_alias(argument)))
 }
 
-/// The function that gives a column of pairs.
-fn pair_source<'p>(mut plan: &'p LogicalPlan, column: &Expr) -> Option<&'p ScalarUDF> {
-    let column = column.try_as_col().filter(|column| column.name.starts_with(PAIR))?;
-    let mut index = plan.schema().maybe_index_of_column(column)?;
-    loop {
-        if let LogicalPlan::Projection(projection) = plan {
-            match without_alias(projection.expr.get(index)?) {
-                Expr::ScalarFunction(call) => return Some(&call.func),
-                other => index = projection.input.schema().maybe_index_of_column(other.try_as_col()?)?,
-            }
-        }
-        plan = plan.inputs().pop()?;
+/// The function that computes a column, in any input of a union.
+fn source_function(plan: &LogicalPlan, index: usize) -> Option<&ScalarUDF> {
+    let LogicalPlan::Projection(Projection { expr, input, .. }) = plan else {
+        return plan.inputs().into_iter().find_map(|input| source_function(input, index));
+    };
+    match without_alias(expr.get(index)?) {
+        Expr::ScalarFunction(call) => Some(&call.func),
+        other => source_function(input, input.schema().maybe_index_of_column(other.try_as_col()?)?),
     }
 }
 
@@ -266,7 +267,7 @@ fn pair_call(inner: &ScalarFunction) -> Option<Expr> {
     Some(Called::giving_pairs(&inner.func)?.call(inner.args.clone()))
 }
 
-/// That of the next column.
+/// The name of a pair that is appended to these columns.
 fn pair_name(schema: &DFSchema) -> String {
     format!("{PAIR}{}", schema.fields().len())
 }

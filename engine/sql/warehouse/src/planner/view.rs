@@ -42,7 +42,7 @@ use lake_engine_version1::byte_texts::with_bytes;
 use lake_engine_version1::doubles::beside_doubles;
 use lake_engine_version1::local_times::in_zone;
 use lake_job::{Language, TableName};
-use lake_syntax::{Plan, SCHEMA_EVOLUTION, StatementKind, Transform, ViewBody};
+use lake_syntax::{NodeId, Plan, SCHEMA_EVOLUTION, StatementKind, Transform, Tree, ViewBody};
 
 pub(crate) use self::restriction::restricted;
 use super::names::{Catalogs, Names, Own};
@@ -116,7 +116,7 @@ pub(crate) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
             state.config_mut().set_extension(Arc::new(sources));
             names.bypass_temporary_views(&mut query);
             if has_python {
-                mark_repartitions(&mut query);
+                mark_repartitions(&mut query, &names.own);
             }
             match state.config().get_extension::<JobNaming>() {
                 Some(_) => Box::pin(resolve_job_query(&state, &query)).await,
@@ -152,11 +152,18 @@ pub(crate) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
     }
 }
 
-/// Puts a limit without bounds above each `repartition`, for [`chain_python_calls`]. The resolver leaves nothing of that step.
-fn mark_repartitions(query: &mut Arc<lake_syntax::Query>) {
+/// Puts a limit without bounds above each `repartition` of rows with Python calls, for [`chain_python_calls`].
+///
+/// The resolver leaves nothing of that step. It takes a limit for nondeterministic, as it does these calls.
+fn mark_repartitions(query: &mut Arc<lake_syntax::Query>, own: &Own) {
+    let is_python = |tree: &Tree, node: NodeId| {
+        let NodeId::Expr(id) = node else { return false };
+        matches!(&tree[id], lake_syntax::Expr::Call(call) if own.functions.keys().any(|name| name.eq_ignore_ascii_case(&call.name)))
+    };
     for id in query.tree.plan_ids() {
         if let Plan::Transform { transform, .. } = &query.tree[id]
             && matches!(**transform, Transform::Repartition { .. })
+            && query.tree.descendants(id).into_iter().any(|node| is_python(&query.tree, node))
         {
             let tree = &mut Arc::make_mut(query).tree;
             let input = tree.add_plan(tree[id].clone(), tree.origin(id).clone());
