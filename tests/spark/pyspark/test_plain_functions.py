@@ -1,6 +1,7 @@
 """The values that a plain function in Python gets and gives, with and without the converters of Spark's client."""
 import datetime
 import decimal
+import random
 import re
 import uuid
 from typing import Any
@@ -91,6 +92,31 @@ def test_chains_hold_in_long_and_repeated_data_frames(spark: SparkSession) -> No
     assert long.withColumn("n", F.explode(F.array(F.lit(1)))).select("b").collect() == [("4",)]
     match = F.udf(lambda text: re.search("a", text))
     assert rows.select(F.udf(lambda found: found is not None, "boolean")(match(F.lit("a")))).collect() == [(True,)]
+
+
+def test_a_loop_may_apply_one_function_to_its_own_result(spark: SparkSession) -> None:
+    increment, rows = F.udf(lambda value: value + 1, "long"), spark.range(1)
+    for _ in range(70):
+        rows = rows.withColumn("id", increment("id"))
+    assert rows.collect() == [(70,)]
+
+
+@pytest.mark.parametrize("source", ["parquet", "delta", "local"])
+def test_a_function_in_a_filter_gets_only_the_rows_that_other_conditions_keep(spark: SparkSession, source: str) -> None:
+    rows = spark.createDataFrame([(1, "10"), (2, "x"), (3, None), (4, "7")], "id int, s string").coalesce(1)
+    if source != "local":
+        rows.write.save("rows", source)
+        rows = spark.read.load("rows", source)
+    is_number, upper = F.udf(lambda text: text.isdigit(), "boolean"), F.udf(lambda text: text.upper())
+    for found in (rows.dropna().where(is_number("s")), rows.where(is_number("s") & F.col("s").isNotNull()),
+                  rows.where("s IS NOT NULL").withColumn("u", upper("s")).where("u <> 'X'")):
+        assert sorted(row.id for row in found.collect()) == [1, 4]
+
+
+def test_a_filter_tests_the_random_value_that_its_row_shows(spark: SparkSession) -> None:
+    draw = F.udf(lambda: random.random(), "double").asNondeterministic()
+    rows = spark.range(200).where("id > 0").withColumn("r", draw()).where("r < 0.5").collect()
+    assert max(row.r for row in rows) < 0.5
 
 
 def test_a_function_runs_once_for_all_that_take_its_objects(spark: SparkSession) -> None:

@@ -2,6 +2,9 @@
 //!
 //! DataFusion hands both down to a scan by the names of their columns. Of two columns with one name, as `a.id` and
 //! `b.id` behind a join, it takes the first. The scan of the wrong table would then leave out rows.
+//!
+//! It also hands them through a projection of a volatile value, which is then computed twice: the condition would test another
+//! `random()` than its row shows.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -102,21 +105,24 @@ fn has_ambiguous_key(node: &Arc<dyn ExecutionPlan>) -> bool {
     sort.is_some_and(|sort| is_ambiguous(sort.input(), names(sort.expr().iter().map(|key| &key.expr))))
 }
 
+/// Whether the node computes one of these columns in a way that a condition must not repeat.
+///
 /// Further down, a model of `pyspark.ml` would also get the rows that `dropna()` has left out, and fail at them.
-fn is_model_output(node: &Arc<dyn ExecutionPlan>, wanted: &BTreeSet<String>) -> bool {
+fn is_computed_once(node: &Arc<dyn ExecutionPlan>, wanted: &BTreeSet<String>) -> bool {
     let Some(projection) = node.downcast_ref::<ProjectionExec>() else { return false };
     let is_call = |part: &PhysicalExprRef| {
-        part.downcast_ref::<ScalarFunctionExpr>().is_some_and(|call| call.name().starts_with(FUNCTION_PREFIX))
+        part.is_volatile_node()
+            || part.downcast_ref::<ScalarFunctionExpr>().is_some_and(|call| call.name().starts_with(FUNCTION_PREFIX))
     };
     let mut sources = projection.expr().iter().filter(|column| wanted.contains(&column.alias));
     sources.any(|column| column.expr.exists(|part| Ok(is_call(part))).unwrap_or(true))
 }
 
-/// Whether one of these names stands for two columns or for the output of a model, in the node or on the way down from it.
+/// Whether one of these names stands for two columns or for one that is computed once, in the node or on the way down from it.
 fn is_ambiguous(node: &Arc<dyn ExecutionPlan>, mut wanted: BTreeSet<String>) -> bool {
     let schema = node.schema();
     let count = |name: &str| schema.fields().iter().filter(|field| field.name().as_str() == name).count();
-    if wanted.iter().any(|name| count(name) > 1) || is_model_output(node, &wanted) {
+    if wanted.iter().any(|name| count(name) > 1) || is_computed_once(node, &wanted) {
         return true;
     }
     wanted.retain(|name| count(name) == 1);

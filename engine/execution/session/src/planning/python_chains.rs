@@ -62,6 +62,7 @@ struct Chains {
     to_expose: SharedColumns,
     /// For each node from the root to the one at hand, the positions of the input columns that it unnests.
     unnested: Vec<Vec<usize>>,
+    pairs: usize,
 }
 
 impl TreeNodeRewriter for Chains {
@@ -109,6 +110,12 @@ impl Chains {
         let Some(input) = input.filter(|_| node.transformed) else { return Ok(node) };
         let node = with_input(node.data, &input)?;
         Ok(Transformed::yes(if node.schema().fields().len() == columns.len() { node } else { project(columns, node)? }))
+    }
+
+    /// No name repeats, because DataFusion takes two projections that read the same for one.
+    fn new_pair_name(&mut self) -> String {
+        self.pairs += 1;
+        format!("{PAIR}{}", self.pairs)
     }
 
     /// `input` gets the column that the new call reads.
@@ -175,7 +182,7 @@ impl Chains {
                 (self.expose(&mut input, below, outer)?, false)
             }
             Some(Expr::ScalarFunction(inner)) if is_merged(outer, &inner.func) => {
-                let call = pair_call(inner).map(|call| call.alias(pair_name(input.schema())));
+                let call = pair_call(inner).map(|call| call.alias(self.new_pair_name()));
                 input = project(columns_of(&input).into_iter().chain(call).collect(), input)?;
                 (last_column(&input), true)
             }
@@ -192,7 +199,7 @@ impl Chains {
         if is_new {
             read_from_pair(&mut items, &node.schema, index, pair.clone());
         }
-        items.push(pair.alias(pair_name(&node.schema)));
+        items.push(pair.alias(self.new_pair_name()));
         project(items, input).map(Some)
     }
 
@@ -213,12 +220,12 @@ impl Chains {
                 let value = items.get(index).cloned().unwrap_or_default();
                 let pair =
                     named_struct(vec![lit(Called::VALUE), value, lit(Called::OBJECT), lit(ScalarValue::Binary(None))]);
-                items.push(cast(pair, pair_type.clone()).alias(pair_name(input.schema())));
+                items.push(cast(pair, pair_type.clone()).alias(self.new_pair_name()));
                 input = project(items, input)?;
             }
             wider.push(Arc::new(input));
         }
-        let pairs = Field::new(pair_name(&union.schema), pair_type, true);
+        let pairs = Field::new(self.new_pair_name(), pair_type, true);
         let schema = union.schema.join(&DFSchema::try_from(Schema::new(vec![pairs]))?)?;
         Ok(Some(LogicalPlan::Union(Union { inputs: wider, schema: Arc::new(schema) })))
     }
@@ -265,11 +272,6 @@ fn is_merged(outer: &ScalarUDF, inner: &ScalarUDF) -> bool {
 
 fn pair_call(inner: &ScalarFunction) -> Option<Expr> {
     Some(Called::giving_pairs(&inner.func)?.call(inner.args.clone()))
-}
-
-/// The name of a pair that is appended to these columns.
-fn pair_name(schema: &DFSchema) -> String {
-    format!("{PAIR}{}", schema.fields().len())
 }
 
 /// Makes one of the items that give these columns the value of a pair.
