@@ -49,8 +49,8 @@ use lake_engine_optimizer::workarounds::window_calls::WindowCalls;
 use lake_engine_optimizer::workarounds::window_frames::WindowFrames;
 use lake_engine_optimizer::workarounds::written_decimals::WrittenDecimals;
 use lake_engine_optimizer::workarounds::{
-    chance_rows, join_orderings, late_conditions, lossy_casts, merge_join_filters, null_safe_joins, sorted_offsets,
-    sorted_unions, summed_sums, zoned_times,
+    chance_rows, join_orderings, late_conditions, lossy_casts, merge_join_filters, null_safe_joins, shadowed_columns,
+    sorted_offsets, sorted_unions, summed_sums, zoned_times,
 };
 use lake_engine_sql::long_chains::GroupConjuncts;
 use lake_engine_sql::{overflow, postgres, replace_statistic, spark, spark_sql};
@@ -232,6 +232,7 @@ pub fn builder(
     summed_sums::guard(&mut optimizer);
     chance_rows::guard(&mut optimizer);
     unique_keys::guard(&mut optimizer);
+    shadowed_columns::guard(&mut optimizer);
     optimizer.rules.push(Arc::new(EmptySorts));
     optimizer.rules.insert(0, Arc::new(NullXor));
     optimizer.rules.insert(0, Arc::new(MarkedRows));

@@ -24,6 +24,7 @@ pub mod old_dates;
 pub mod ordered_aggregates;
 pub mod padded_constants;
 pub mod peer_frames;
+pub mod shadowed_columns;
 pub mod short_times;
 mod sliding_xor;
 pub mod sorted_grouping_sets;
