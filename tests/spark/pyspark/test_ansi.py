@@ -102,3 +102,11 @@ def test_a_job_runs_its_step_again_when_the_mode_changes(submit: Any, tmp_path: 
     assert lenient.returncode == 0, lenient.stderr
     assert checked.returncode != 0
     assert "'many'" in checked.stderr
+
+
+def test_the_filter_of_a_view_guards_a_cast_in_a_condition_on_it(spark):
+    spark.conf.set("spark.sql.ansi.enabled", "true")
+    spark.createDataFrame([("10",), ("x",), ("7",)], "s string").coalesce(1).write.saveAsTable("texts", "delta")
+    spark.table("texts").where("s RLIKE '^[0-9]+$'").selectExpr("s", "int(s) AS n").createTempView("numbers")
+    for condition in ("n > 8", "int(s) > 8", "n > 8 AND n < 20", "n > 8 OR n < 0", "n BETWEEN 8 AND 20"):
+        assert spark.sql(f"SELECT s FROM numbers WHERE {condition}").collect() == [("10",)], condition

@@ -4,7 +4,7 @@
 //! `b.id` behind a join, it takes the first. The scan of the wrong table would then leave out rows.
 //!
 //! It also hands them through a projection of a volatile value, which is then computed twice: the condition would test another
-//! `random()` than its row shows.
+//! `random()` than its row shows. And it merges them with the filter of a view, so a cast would get the rows that this leaves out.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,6 +24,8 @@ use datafusion::physical_plan::joins::HashJoinExec;
 use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use lake_engine_base::ml_vector::FUNCTION_PREFIX;
+
+use crate::comparisons::may_fail;
 
 type Rule = Arc<dyn PhysicalOptimizerRule + Send + Sync>;
 
@@ -93,8 +95,26 @@ impl PhysicalOptimizerRule for DynamicFilters {
 }
 
 fn has_ambiguous_condition(node: &Arc<dyn ExecutionPlan>) -> bool {
-    let filter = node.downcast_ref::<FilterExec>();
-    filter.is_some_and(|filter| is_ambiguous(filter.input(), names(std::iter::once(filter.predicate()))))
+    let Some(filter) = node.downcast_ref::<FilterExec>() else { return false };
+    let wanted = names(std::iter::once(filter.predicate()));
+    loses_guard(filter.input(), wanted.clone(), may_fail(filter.predicate())) || is_ambiguous(filter.input(), wanted)
+}
+
+/// Whether a condition on these columns reaches another filter in a form that may fail. `is_fallible` says so of its present form.
+fn loses_guard(node: &Arc<dyn ExecutionPlan>, mut wanted: BTreeSet<String>, mut is_fallible: bool) -> bool {
+    let schema = node.schema();
+    wanted.retain(|name| schema.index_of(name).is_ok());
+    if wanted.is_empty() {
+        return false;
+    }
+    if let Some(projection) = node.downcast_ref::<ProjectionExec>() {
+        let chosen = projection.expr().iter().filter(|column| wanted.contains(&column.alias));
+        let values: Vec<_> = chosen.map(|column| &column.expr).collect();
+        is_fallible |= values.iter().copied().any(may_fail);
+        wanted = names(values.into_iter());
+    }
+    is_fallible && node.is::<FilterExec>()
+        || node.children().into_iter().any(|input| loses_guard(input, wanted.clone(), is_fallible))
 }
 
 fn has_ambiguous_key(node: &Arc<dyn ExecutionPlan>) -> bool {

@@ -10,16 +10,14 @@ use arrow::datatypes::{Field, Schema};
 use datafusion::common::tree_node::{Transformed, TransformedResult, TreeNode};
 use datafusion::common::{JoinSide, JoinType, NullEquality};
 use datafusion::error::{DataFusionError, Result};
-use datafusion::logical_expr::Operator;
 use datafusion::physical_expr::PhysicalExprRef;
-use datafusion::physical_expr::expressions::{
-    BinaryExpr, Column, InListExpr, IsNotNullExpr, IsNullExpr, LambdaExpr, Literal, NotExpr, case,
-};
+use datafusion::physical_expr::expressions::{Column, LambdaExpr, case};
 use datafusion::physical_expr::utils::{collect_columns, conjunction_opt, split_conjunction};
 use datafusion::physical_expr_common::physical_expr::is_volatile;
 use datafusion::physical_plan::joins::utils::{ColumnIndex, JoinFilter};
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::projection::ProjectionExec;
+use lake_engine_optimizer::comparisons::may_fail;
 
 use super::Plan;
 use super::conditions::position;
@@ -291,20 +289,6 @@ fn is_part(node: &Plan) -> bool {
         && !join.contains_projection()
         && join.on().iter().all(is_plain_pair)
         && !join.filter().is_some_and(is_bound)
-}
-
-/// Whether the condition does more than compare.
-fn may_fail(condition: &PhysicalExprRef) -> bool {
-    let is_plain = |part: &PhysicalExprRef| match part.downcast_ref::<BinaryExpr>().map(BinaryExpr::op) {
-        Some(Operator::And | Operator::Or | Operator::Eq | Operator::NotEq) => true,
-        Some(Operator::Lt | Operator::LtEq | Operator::Gt | Operator::GtEq) => true,
-        Some(_) => false,
-        None => {
-            let is_test = part.is::<InListExpr>() || part.is::<IsNullExpr>() || part.is::<IsNotNullExpr>();
-            is_test || part.is::<NotExpr>() || part.is::<Column>() || part.is::<Literal>()
-        }
-    };
-    condition.exists(|part| Ok(!is_plain(part))).unwrap_or(true)
 }
 
 fn lost() -> DataFusionError {
