@@ -17,8 +17,8 @@ pub const fn compares(operator: Operator) -> bool {
     is_comparison(operator) || matches!(operator, Operator::IsDistinctFrom | Operator::IsNotDistinctFrom)
 }
 
-/// Whether the condition does more than compare.
-pub fn may_fail(condition: &PhysicalExprRef) -> bool {
+/// Whether a part of the condition is something else than a comparison of columns and constants, so that it might fail.
+pub fn does_more_than_compare(condition: &PhysicalExprRef) -> bool {
     let is_plain = |part: &PhysicalExprRef| match part.downcast_ref::<BinaryExpr>().map(BinaryExpr::op) {
         Some(Operator::And | Operator::Or | Operator::Eq | Operator::NotEq) => true,
         Some(Operator::Lt | Operator::LtEq | Operator::Gt | Operator::GtEq) => true,

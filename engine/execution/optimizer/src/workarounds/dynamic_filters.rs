@@ -4,7 +4,7 @@
 //! `b.id` behind a join, it takes the first. The scan of the wrong table would then leave out rows.
 //!
 //! It also hands them through a projection of a volatile value, which is then computed twice: the condition would test another
-//! `random()` than its row shows. And it merges them with the filter of a view, so a cast would get the rows that this leaves out.
+//! `random()` than its row shows.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,19 +25,16 @@ use datafusion::physical_plan::projection::ProjectionExec;
 use datafusion::physical_plan::sorts::sort::SortExec;
 use lake_engine_base::ml_vector::FUNCTION_PREFIX;
 
-use crate::comparisons::may_fail;
+use super::merged_filters::OriginalFilters;
 
 type Rule = Arc<dyn PhysicalOptimizerRule + Send + Sync>;
 
-/// The plan with such filters in its scans. It gets none when one of them could reach a wrong column.
+/// The plan with such filters in its scans, in its largest parts in which none could reach a wrong or a volatile column.
 ///
 /// # Errors
 /// Those of DataFusion's rule.
 pub fn pushed_down(plan: Arc<dyn ExecutionPlan>, config: &ConfigOptions) -> Result<Arc<dyn ExecutionPlan>> {
-    if plan.exists(|node| Ok(has_ambiguous_key(node)))? {
-        return Ok(plan);
-    }
-    FilterPushdown::new_post_optimization().optimize(plan, config)
+    in_safe_parts(plan, has_ambiguous_key, &FilterPushdown::new_post_optimization(), config)
 }
 
 /// The rules, with ours in the places of the two that hand filters down.
@@ -53,7 +50,7 @@ pub fn guarded(mut rules: Vec<Rule>) -> Vec<Rule> {
     rules
 }
 
-/// Hands conditions down in the largest parts of a plan in which none could reach a wrong column.
+/// Hands conditions down in the largest parts of a plan in which none could reach a wrong or a volatile column.
 #[derive(Debug)]
 struct Conditions;
 
@@ -67,13 +64,8 @@ impl PhysicalOptimizerRule for Conditions {
     }
 
     fn optimize(&self, plan: Arc<dyn ExecutionPlan>, config: &ConfigOptions) -> Result<Arc<dyn ExecutionPlan>> {
-        let changed = plan.transform_down(|part| {
-            if part.exists(|node| Ok(has_ambiguous_condition(node)))? {
-                return Ok(Transformed::no(part));
-            }
-            Ok(Transformed::new(FilterPushdown::new().optimize(part, config)?, true, TreeNodeRecursion::Jump))
-        });
-        changed.data()
+        let filters = OriginalFilters::new(&plan)?;
+        filters.separate(in_safe_parts(plan, has_ambiguous_condition, &FilterPushdown::new(), config)?)
     }
 }
 
@@ -94,27 +86,24 @@ impl PhysicalOptimizerRule for DynamicFilters {
     }
 }
 
-fn has_ambiguous_condition(node: &Arc<dyn ExecutionPlan>) -> bool {
-    let Some(filter) = node.downcast_ref::<FilterExec>() else { return false };
-    let wanted = names(std::iter::once(filter.predicate()));
-    loses_guard(filter.input(), wanted.clone(), may_fail(filter.predicate())) || is_ambiguous(filter.input(), wanted)
+fn in_safe_parts(
+    plan: Arc<dyn ExecutionPlan>,
+    is_unsafe: fn(&Arc<dyn ExecutionPlan>) -> bool,
+    rule: &FilterPushdown,
+    config: &ConfigOptions,
+) -> Result<Arc<dyn ExecutionPlan>> {
+    let changed = plan.transform_down(|part| {
+        if part.exists(|node| Ok(is_unsafe(node)))? {
+            return Ok(Transformed::no(part));
+        }
+        Ok(Transformed::new(rule.optimize(part, config)?, true, TreeNodeRecursion::Jump))
+    });
+    changed.data()
 }
 
-/// Whether a condition on these columns reaches another filter in a form that may fail. `is_fallible` says so of its present form.
-fn loses_guard(node: &Arc<dyn ExecutionPlan>, mut wanted: BTreeSet<String>, mut is_fallible: bool) -> bool {
-    let schema = node.schema();
-    wanted.retain(|name| schema.index_of(name).is_ok());
-    if wanted.is_empty() {
-        return false;
-    }
-    if let Some(projection) = node.downcast_ref::<ProjectionExec>() {
-        let chosen = projection.expr().iter().filter(|column| wanted.contains(&column.alias));
-        let values: Vec<_> = chosen.map(|column| &column.expr).collect();
-        is_fallible |= values.iter().copied().any(may_fail);
-        wanted = names(values.into_iter());
-    }
-    is_fallible && node.is::<FilterExec>()
-        || node.children().into_iter().any(|input| loses_guard(input, wanted.clone(), is_fallible))
+fn has_ambiguous_condition(node: &Arc<dyn ExecutionPlan>) -> bool {
+    let filter = node.downcast_ref::<FilterExec>();
+    filter.is_some_and(|filter| is_ambiguous(filter.input(), names(std::iter::once(filter.predicate()))))
 }
 
 fn has_ambiguous_key(node: &Arc<dyn ExecutionPlan>) -> bool {

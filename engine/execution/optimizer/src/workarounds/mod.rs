@@ -17,6 +17,7 @@ pub mod late_conditions;
 mod lead_ignoring_nulls;
 pub mod lossy_casts;
 pub mod merge_join_filters;
+mod merged_filters;
 pub mod nanoseconds;
 pub mod null_safe_joins;
 pub mod null_xor;

@@ -17,7 +17,7 @@ use datafusion::physical_expr_common::physical_expr::is_volatile;
 use datafusion::physical_plan::joins::utils::{ColumnIndex, JoinFilter};
 use datafusion::physical_plan::joins::{HashJoinExec, PartitionMode};
 use datafusion::physical_plan::projection::ProjectionExec;
-use lake_engine_optimizer::comparisons::may_fail;
+use lake_engine_optimizer::comparisons::does_more_than_compare;
 
 use super::Plan;
 use super::conditions::position;
@@ -137,7 +137,7 @@ impl Region {
     fn add_condition(&mut self, expression: &PhysicalExprRef, written: Set) {
         let columns: BTreeSet<usize> = collect_columns(expression).iter().map(Column::index).collect();
         let relations = columns.iter().fold(0, |all, column| all | self.owner(*column));
-        let late = may_fail(expression).then_some(written);
+        let late = does_more_than_compare(expression).then_some(written);
         self.conditions.push(Condition { expression: Arc::clone(expression), columns, relations, late });
     }
 

@@ -19,6 +19,7 @@ use datafusion::physical_planner::{DefaultPhysicalPlanner, ExtensionPlanner, Phy
 use lake_engine_optimizer::barrier::BarrierKind;
 use lake_engine_sql::collapse::{MAX_INLINED_NODES, count_nodes};
 use lake_engine_sql::long_chains::nest_unions;
+use lake_engine_unnest::{node_contains, plan_contains};
 use lake_macros::async_impl;
 
 /// Filters that may become one.
@@ -46,8 +47,12 @@ pub(super) async fn create_physical_plan(state: &SessionState, optimized: &Logic
 
 /// Keeps conditions above the values that read computed columns several times. A condition also moves through joins, windows and
 /// unions, so sizes count across these.
+///
+/// Also keeps volatile values out of lambdas, which would compute them for each element.
 fn bound_copies(plan: LogicalPlan) -> Result<LogicalPlan> {
     let mut sizes: HashMap<String, usize> = HashMap::new();
+    let reads_column = &mut |part: &Expr| matches!(part, Expr::Lambda(_)) && part.any_column_refs();
+    let has_lambda = plan_contains(&plan, &mut |node| node_contains(node, reads_column));
     // DataFusion cannot move the conditions of a correlated subquery through a barrier.
     let enter = |node: LogicalPlan| {
         let is_correlated = matches!(&node, LogicalPlan::Subquery(inner) if !inner.outer_ref_columns.is_empty());
@@ -65,9 +70,9 @@ fn bound_copies(plan: LogicalPlan) -> Result<LogicalPlan> {
             let (own, gained) = count_nodes(expr, &|name| sizes.get(name).copied());
             let once: usize =
                 expr.column_refs().iter().filter_map(|column| Some(sizes.get(&column.name)? - 1)).max().unwrap_or(0);
-            let is_large = gained > once + MAX_INLINED_NODES;
-            computed.extend(is_large.then(|| alias.name.clone()));
-            added.push((alias.name.clone(), if is_large { 1 } else { own + gained }));
+            let is_pinned = gained > once + MAX_INLINED_NODES || (has_lambda && expr.is_volatile());
+            computed.extend(is_pinned.then(|| alias.name.clone()));
+            added.push((alias.name.clone(), if is_pinned { 1 } else { own + gained }));
         }
         sizes.extend(added);
         if computed.is_empty() {
