@@ -19,6 +19,7 @@ pub mod partition_order;
 pub mod partition_settings;
 pub mod planning;
 pub mod program_lineage;
+mod python_filters;
 pub mod repeatable;
 pub mod row_files;
 pub mod runner;

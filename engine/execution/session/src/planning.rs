@@ -5,7 +5,6 @@ mod demand;
 mod fallible;
 mod plain;
 mod python_chains;
-pub(crate) mod python_filters;
 pub(crate) mod recursion;
 mod row_ids;
 mod sharing;

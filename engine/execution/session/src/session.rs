@@ -194,7 +194,7 @@ pub fn builder(
     physical_rules.insert(0, Arc::new(SortedGroupingSets));
     physical_rules.insert(0, Arc::new(FilterConstants));
     physical_rules.push(Arc::new(DistinctLimits));
-    physical_rules.push(Arc::new(crate::planning::python_filters::PythonFilters));
+    physical_rules.push(Arc::new(crate::python_filters::PythonFilters));
     sorted_offsets::guard(&mut physical_rules);
     join_orderings::guard(&mut physical_rules);
     sorted_unions::guard(&mut physical_rules);
