@@ -9,6 +9,7 @@ use arrow::datatypes::{
     DataType, Date32Type, Decimal128Type, Field, Float64Type, Int64Type, TimeUnit, TimestampMicrosecondType,
 };
 use chrono::DateTime;
+use datafusion::common::utils::hex::{HexCase, encode_bytes};
 use lake_engine_base::batches::plain;
 use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
@@ -114,11 +115,7 @@ impl Values {
                 sql.write_str(&decimal(array.as_primitive::<Decimal128Type>().value(row), scale.unsigned_abs()))
             }
             DataType::Utf8 => write!(sql, "'{}'", array.as_string::<i32>().value(row).replace('\'', "''")),
-            DataType::Binary => {
-                sql.push_str("x'");
-                array.as_binary::<i32>().value(row).iter().try_for_each(|byte| write!(sql, "{byte:02x}")).ok()?;
-                sql.write_char('\'')
-            }
+            DataType::Binary => write!(sql, "x'{}'", encode_bytes(array.as_binary::<i32>().value(row), HexCase::Lower)),
             DataType::Date32 => write!(sql, "'{}'", array.as_primitive::<Date32Type>().value_as_date(row)?),
             DataType::Timestamp(..) => {
                 let instant =

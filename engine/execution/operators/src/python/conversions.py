@@ -67,6 +67,9 @@ def column_from_python(values: list[Any], schema: pa.Schema) -> pa.Array:
     """As `from_python` for one column, without a tuple for each value where Spark would convert none."""
     field = schema.field(0)
     are_strings = pa.types.is_string(field.type) and set(map(type, values)) <= {str, type(None)}
+    if pa.types.is_string(field.type) and not are_strings:
+        # The converter of PySpark 3.5 refuses the objects that later ones turn into their text.
+        values = [value if value is None or isinstance(value, (bool, bytes, bytearray)) else str(value) for value in values]
     if not (are_strings or field.type in UNCONVERTED):
         return from_python([(value,) for value in values], schema).column(0)
     try:
