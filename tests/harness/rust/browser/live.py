@@ -10,6 +10,12 @@ STAYS = """() => ({
     top: scrollY, left: document.querySelector("#steps .scroll").scrollLeft,
     isOpen: document.querySelector("#job details").open, focus: document.activeElement.textContent,
 })"""
+# One script, because a refresh may replace an element between the two steps in which a locator finds and uses it.
+SETTLE = """table => {
+    [...document.querySelectorAll("#steps a")].find(link => link.textContent === table).focus();
+    document.querySelector("#steps .scroll").scrollLeft = 60;
+    scrollTo(0, 300);
+}"""
 SELECT = "getSelection().selectAllChildren(document.querySelector('main h1'))"
 LISTEN = """() => {
     window.words = 0;
@@ -69,9 +75,7 @@ def state(page, table):
 def settle(page, table):
     """Opens, scrolls and focuses what must stay so; gives how it is."""
     page.locator("#job summary").click()
-    page.locator("#steps").get_by_role("link", name=table, exact=True).focus()
-    page.locator("#steps .scroll").evaluate("place => { place.scrollLeft = 60; }")
-    page.evaluate("scrollTo(0, 300)")
+    page.evaluate(SETTLE, table)
     stays = page.evaluate(STAYS)
     assert stays["top"] == 300 and stays["left"] == 60 and stays["isOpen"] and stays["focus"] == table, stays
     return stays
