@@ -176,7 +176,8 @@ try:
     spark.range(2).selectExpr("1 AS n").write.jdbc(url, "t", "overwrite", account | {{"truncate": "true"}})
 except Exception as error:
     print("Duplicate" in str(error))
-large = spark.sql("SELECT binary(repeat('x', 40000000)) AS n")
+# Not a constant, which DataFusion would print into the names of expressions again and again.
+large = spark.range(1).selectExpr("binary(repeat('x', 40000000 + int(id))) AS n")
 for table, mode in [("t", "overwrite"), ("new", "error")]:
     try:
         large.write.jdbc(url, table, mode, account)
