@@ -85,6 +85,13 @@ def test_a_sort_holds_for_the_steps_that_depend_on_order(spark):
         assert made.select(F.input_file_name()).first()[0] == ""
 
 
+def test_ids_follow_row_numbers_over_a_constant(spark):
+    letters = spark.createDataFrame([("c",), ("a",), ("b",)], "s string")
+    for window in (Window.orderBy(F.lit(1)), Window.partitionBy(F.lit("x")).orderBy(F.lit("A"))):
+        numbered = letters.withColumn("n", F.row_number().over(window)).withColumn("id", F.monotonically_increasing_id())
+        assert rows(numbered) == [("a", 2, 1), ("b", 3, 2), ("c", 1, 0)]
+
+
 def test_two_collects_of_a_small_join_or_aggregation_have_one_order(spark):
     for name, key in (("a", "id"), ("b", "id * 7 % 20000")):
         spark.sql(f"SELECT {key} AS k, string({key}) AS {name} FROM range(20000)").repartition(4).write.saveAsTable(name)

@@ -146,7 +146,9 @@ fn in_order(extractor: &mut Extractor, plan: LogicalPlan) -> Result<Transformed<
     }
     let sorted = match &plan {
         _ if !has_order(&plan) => sort_by_values(Vec::new(), &plan)?,
-        LogicalPlan::Window(window) if !window_keys(window).is_empty() => sort_by_values(window_keys(window), &plan)?,
+        LogicalPlan::Window(window) if window_keys(window).iter().any(is_varying) => {
+            sort_by_values(window_keys(window), &plan)?
+        }
         LogicalPlan::Sort(_) => break_ties(extractor, plan)?,
         LogicalPlan::Join(join) => in_left_order(extractor, join)?,
         LogicalPlan::Union(union) => concatenate(extractor, union)?,
@@ -265,6 +267,11 @@ fn sort(expr: Vec<SortExpr>, rows: LogicalPlan) -> LogicalPlan {
 
 fn ascending(rows: &LogicalPlan) -> impl Iterator<Item = SortExpr> {
     rows.schema().iter().map(|column| Expr::from(column).sort(true, true))
+}
+
+/// A constant, which programs write because `row_number()` needs an order, leaves the rows as they are.
+fn is_varying(key: &SortExpr) -> bool {
+    key.expr.any_column_refs() || key.expr.is_volatile()
 }
 
 /// All functions of a node share their keys.
