@@ -28,6 +28,8 @@ pub(super) struct CsvDecoder {
     values: CsvValues,
     awaits_header: bool,
     checks_header: bool,
+    /// Another header than this one is a record. Spark infers types that way, so files with different headers have only strings.
+    only_header: Option<Vec<String>>,
     cursor: Cursor,
     records: Records,
 }
@@ -42,25 +44,30 @@ impl CsvDecoder {
             values: CsvValues::new(options),
             awaits_header: options.flag("header", false)?,
             checks_header: !options.flag("enforceSchema", true)?,
+            only_header: None,
             cursor: Cursor::default(),
         })
     }
 
-    /// Passes one line at the start of the file, which is the header unless it is blank or a comment.
-    fn pass_header(&mut self, window: &Window<'_>, file: &str) -> Result<()> {
+    /// Passes one line at the start of the file, which is the header unless it is blank or a comment. Returns `false` if the line
+    /// counts as a record instead.
+    fn pass_header(&mut self, window: &Window<'_>, file: &str) -> Result<bool> {
         let mut header = FieldBuffer::default();
         let line = self.cursor.rest(window).and_then(|rest| self.syntax.record(rest, window.is_last, &mut header));
-        let Some((_, next)) = line else { return Ok(()) };
-        self.cursor.advance(window, next);
-        self.awaits_header = header.ranges.is_empty();
-        if self.awaits_header || !self.checks_header {
-            return Ok(());
+        let Some((_, next)) = line else { return Ok(true) };
+        let found = to_strings(&header);
+        self.awaits_header = found.is_empty();
+        if !self.awaits_header && self.only_header.as_ref().is_some_and(|only| *only != found) {
+            return Ok(false);
         }
-        let found: Vec<&str> = (0..header.ranges.len()).map(|at| header.get(at).unwrap_or_default()).collect();
+        self.cursor.advance(window, next);
+        if self.awaits_header || !self.checks_header {
+            return Ok(true);
+        }
         let expected: Vec<&str> = self.plan.fields.iter().map(|field| field.name().as_str()).collect();
         let (found, expected) = (found.join(", "), expected.join(", "));
         if found.to_lowercase() == expected.to_lowercase() {
-            return Ok(());
+            return Ok(true);
         }
         let message =
             format!("the header of '{file}' has {found}, and the schema {expected}: correct one, or set enforceSchema");
@@ -133,8 +140,7 @@ impl CsvDecoder {
 impl RecordDecoder for CsvDecoder {
     fn decode(&mut self, window: Window<'_>, place: &Place<'_>) -> Result<Decoded> {
         self.cursor.rewind(&window);
-        let batch = if self.awaits_header && place.piece_start == 0 {
-            self.pass_header(&window, place.file)?;
+        let batch = if self.awaits_header && place.piece_start == 0 && self.pass_header(&window, place.file)? {
             None
         } else {
             let text = self.find_records(&window);
@@ -142,4 +148,8 @@ impl RecordDecoder for CsvDecoder {
         };
         Ok(Decoded { consumed: self.cursor.at, batch, reached_end: self.cursor.is_past_piece(&window) })
     }
+}
+
+fn to_strings(fields: &FieldBuffer) -> Vec<String> {
+    (0..fields.ranges.len()).map(|at| fields.get(at).unwrap_or_default().to_owned()).collect()
 }

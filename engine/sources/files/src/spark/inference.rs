@@ -30,8 +30,8 @@ const MAX_TASKS: usize = 1_000;
 #[derive(Debug, Serialize, Deserialize)]
 pub struct SchemaInference {
     pub(super) options: Options,
-    /// `None` for JSON.
-    pub(super) csv_columns: Option<Vec<String>>,
+    /// It gives the columns. `None` for JSON.
+    pub(super) csv_first_record: Option<Vec<String>>,
 }
 
 /// The types that have been seen so far. Only those of the files' format are filled.
@@ -85,9 +85,9 @@ impl SchemaInference {
 
     async fn read(&self, file: OpenFile, part: Part) -> Result<InferredTypes> {
         let (options, mut types) = (self.options.clone(), InferredTypes::default());
-        let read = match self.csv_columns.clone() {
-            Some(names) => {
-                Box::pin(csv::infer::piece_types(file, part, options, names)).await.map(|csv| types.csv = csv)
+        let read = match self.csv_first_record.clone() {
+            Some(first) => {
+                Box::pin(csv::infer::piece_types(file, part, options, first)).await.map(|csv| types.csv = csv)
             }
             None => Box::pin(json::infer::piece_type(file, part, options)).await.map(|json| types.json = json),
         };
@@ -98,7 +98,7 @@ impl SchemaInference {
     }
 
     fn merge(&self, found: Vec<InferredTypes>) -> InferredTypes {
-        let csv = vec![DataType::Null; self.csv_columns.as_ref().map_or(0, Vec::len)];
+        let csv = vec![DataType::Null; self.csv_first_record.as_ref().map_or(0, Vec::len)];
         let mut all = InferredTypes { csv, json: InferredType::default() };
         for piece in found {
             all.json.merge(piece.json);

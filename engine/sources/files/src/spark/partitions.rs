@@ -1,5 +1,7 @@
 //! Partition discovery: which subfolders are read, and the columns that their names give. Pure.
 
+use std::collections::BTreeSet;
+
 use arrow::datatypes::{DataType, Field};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_functions::records::{scalars, types};
@@ -32,6 +34,9 @@ pub(super) fn discover(
 ) -> Result<Vec<Field>> {
     let options = &request.options;
     if options.flag("recursiveFileLookup", false)? {
+        // Spark reads a file twice if two paths lead to it, except with this option.
+        let mut seen = BTreeSet::new();
+        files.retain(|file| seen.insert(file.open.name.clone()));
         return Ok(Vec::new());
     }
     let base = request.base_path.as_deref().map(|url| Stores::path(&parse_url(url)?)).transpose()?;

@@ -18,7 +18,7 @@ pub(in crate::spark) async fn schema(
     options: &Options,
     offload: Option<Offload<'_>>,
 ) -> Result<Schema> {
-    let all = SchemaInference { options: options.clone(), csv_columns: None }.run(files, offload).await?.json;
+    let all = SchemaInference { options: options.clone(), csv_first_record: None }.run(files, offload).await?.json;
     Ok(Schema::new(JsonInference::new(options)?.fields(all).iter().map(types::declared).collect::<Fields>()))
 }
 
