@@ -90,6 +90,16 @@ def test_the_legacy_parser_and_the_time_zone_hold_in_views_too(spark, tmp_path):
     assert spark.table("hours").first().h == 9
 
 
+def test_legacy_patterns_write_weeks(spark):
+    spark.conf.set("spark.sql.legacy.timeParserPolicy", "LEGACY")
+    expected = {"2024-12-30": "2025 25 01 5 1 5", "2022-12-31": "2022 22 53 5 6 5", "2023-01-01": "2023 23 01 1 7 1", "2024-06-09": "2024 24 24 3 7 2"}
+    assert {day: value(spark, f"date_format(date'{day}', 'YYYY YY ww W u F')") for day in expected} == expected
+    assert value(spark, "date_format(to_timestamp('1/5/2020 8 PM', 'M/d/y h aa'), 'EEEEE MMMMM HH ZZZZ')") == "Sunday January 20 +0000"
+    for pattern in ("YYYY-MM", "yyyy[-ww]"):
+        with pytest.raises(errors.AnalysisException, match="not parse one"):
+            value(spark, f"try_to_date('2024-11', '{pattern}')")
+
+
 def test_errors_have_the_class_and_condition_of_spark(spark):
     spark.conf.set("spark.sql.ansi.enabled", True)
     for statement, error, condition in [

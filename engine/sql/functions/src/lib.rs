@@ -108,7 +108,7 @@ pub use self::json::write::json_lines;
 pub use self::lambdas::with_map_sides;
 pub use self::padding::fit_blanks;
 pub use self::pattern::legacy::TimeParserPolicy;
-pub use self::patterns::pattern_check;
+pub use self::patterns::check_pattern;
 pub use self::seeded::BY_SEED;
 pub use self::shapes::{has_shape, shape_type_name};
 pub use self::shared_calls::SharedCalls;

@@ -19,7 +19,7 @@ use lake_engine_base::zone::{MICROS_PER_DAY, MICROS_PER_SECOND, Zone, day_of, ti
 use lake_job::pattern_syntax::{self, Alphabet, Item, read_items};
 
 use self::layout::Layout;
-use self::legacy::TimeParserPolicy;
+use self::legacy::{TimeParserPolicy, WeekField};
 use super::written::{fraction, number};
 use super::zone_names;
 
@@ -57,6 +57,8 @@ enum Part {
     QuarterName,
     /// From 1 to 7, in weeks that begin on the first day of the month.
     AlignedWeekday,
+    /// A number of a legacy pattern, and how often its letter stands there.
+    Week(WeekField, usize),
     /// Digits of a second's fraction.
     Fraction(usize),
     /// The letter, how often it stands there, and the first offset that was read: most texts of a column have the same one.
@@ -109,11 +111,23 @@ struct Reading {
 }
 
 impl Pattern {
-    /// The pattern that a text means.
+    /// A pattern that strings are read by.
     ///
     /// # Errors
     /// What is wrong with it and what to write instead.
     pub(super) fn new(pattern: &str) -> Result<Self> {
+        let parsed = Self::for_writing(pattern)?;
+        if has_weeks(&parsed.items) {
+            let (_, pattern) = legacy::split(pattern);
+            return Err(exec_datafusion_err!(
+                "the pattern '{pattern}': Y, w, W, u and F can format a date but not parse one; the year is yyyy"
+            ));
+        }
+        Ok(parsed)
+    }
+
+    /// As [`Self::new`], and a legacy pattern may count weeks.
+    pub(super) fn for_writing(pattern: &str) -> Result<Self> {
         let (policy, pattern) = legacy::split(pattern);
         let (legacy_today, legacy_items) = match policy {
             Some(TimeParserPolicy::Legacy { today }) => (Some(today), None),
@@ -231,6 +245,14 @@ impl Reading {
     }
 }
 
+fn has_weeks(items: &[Item<Part>]) -> bool {
+    items.iter().any(|item| match item {
+        Item::Letters(part) => matches!(part, Part::Week(..)),
+        Item::Literal(_) => false,
+        Item::Optional(section) => has_weeks(section),
+    })
+}
+
 /// The hour from 0 on by one that may be counted from 1 to `hours`.
 fn clock_hour(value: u32, hours: u32, is_from_one: bool) -> Option<u32> {
     let range = if is_from_one { 1..=hours } else { 0..=hours - 1 };
@@ -302,6 +324,7 @@ fn write_part(part: &Part, moment: &Written<'_>, text: &mut String) -> Option<()
             write!(text, "{} quarter", ["1st", "2nd", "3rd", "4th"].get(moment.date.month0() as usize / 3)?)
         }
         Part::AlignedWeekday => write!(text, "{}", moment.date.day0() % 7 + 1),
+        Part::Week(field, letters) => return write_digits(field.value(moment.date, *letters)?, *letters, text),
         Part::Fraction(digits) => {
             let length = text.len() + digits;
             write_digits(moment.time % MICROS_PER_SECOND * 1000, 9, text)?;
@@ -411,7 +434,7 @@ fn read_part<'a>(part: &Part, next: Option<&Item<Part>>, text: &'a str, reading:
             reading.is_before_christ = text.starts_with(before);
             text.strip_prefix(if reading.is_before_christ { before } else { after })
         }
-        Part::QuarterName | Part::AlignedWeekday => None,
+        Part::QuarterName | Part::AlignedWeekday | Part::Week(..) => None,
         Part::Fraction(most) => {
             let length = text.bytes().take(*most).take_while(u8::is_ascii_digit).count();
             let (digits, rest) = text.split_at_checked(length).filter(|_| length > 0)?;
@@ -486,9 +509,9 @@ fn part(letter: char, count: usize) -> std::result::Result<Part, String> {
         ('X' | 'x' | 'Z', 1..=5) | ('O', 1 | 4) => Ok(Part::Offset(letter, count, OnceLock::new())),
         ('V', 2) => Ok(Part::ZoneId),
         ('z', 1..=4) => Ok(Part::ZoneName { is_short: count <= SHORT_NAME }),
-        ('Y' | 'w' | 'W' | 'u' | 'e' | 'c', _) => {
-            Err(format!("'{letter}' counts weeks, which Spark does not support either; the year is yyyy"))
-        }
+        ('Y' | 'w' | 'W' | 'u', _) => Err(format!(
+            "'{letter}' counts weeks, which Spark does only with its LEGACY timeParserPolicy; the year is yyyy"
+        )),
         ('T', _) => Err("letters that mean themselves stand in quotes: 'T'".to_owned()),
         _ => Err(format!("'{letter}' is not understood; a pattern is made as in dd/MM/yyyy HH:mm:ss")),
     }

@@ -4,11 +4,11 @@ use datafusion::error::Result;
 
 use super::java_regex::JavaRegex;
 use super::pattern::Pattern;
+use super::pattern::legacy::TimeParserPolicy;
 
 /// Their second argument is a pattern of times.
-const OF_TIMES: [&str; 10] = [
-    "date_format",
-    "from_unixtime",
+const FORMATTERS: [&str; 2] = ["date_format", "from_unixtime"];
+const PARSERS: [&str; 8] = [
     "to_date",
     "to_timestamp",
     "to_timestamp_ltz",
@@ -33,13 +33,18 @@ const OF_TEXTS: [&str; 10] = [
     "split",
 ];
 
-/// What checks the second argument of a function, if that is a pattern.
-pub fn pattern_check(name: &str) -> Option<fn(&str) -> Result<()>> {
-    if OF_TIMES.contains(&name) {
-        return Some(|text| Pattern::new(text).map(drop));
+/// Checks the second argument of a function, if that is a pattern.
+///
+/// # Errors
+/// What is wrong with the pattern.
+pub fn check_pattern(function: &str, pattern: &str, policy: Option<TimeParserPolicy>) -> Result<()> {
+    // Spark has no legacy parser for `TIMESTAMP_NTZ`.
+    let policy = policy.filter(|_| !function.ends_with("_ntz"));
+    let marked = || policy.map(TimeParserPolicy::prefix).unwrap_or_default() + pattern;
+    match function {
+        _ if FORMATTERS.contains(&function) => Pattern::for_writing(&marked()).map(drop),
+        _ if PARSERS.contains(&function) => Pattern::new(&marked()).map(drop),
+        _ if OF_TEXTS.contains(&function) => JavaRegex::compile(pattern).map(drop),
+        _ => Ok(()),
     }
-    if OF_TEXTS.contains(&name) {
-        return Some(|text| JavaRegex::compile(text).map(drop));
-    }
-    None
 }

@@ -93,7 +93,7 @@ pub(super) fn write_times(call: &Call<'_>, time: impl Fn(usize) -> Option<i64>) 
     let mut last = Last::new();
     call.write_texts(|row, text| {
         let (Some(time), Some(pattern)) = (time(row), patterns.get(row)) else { return Ok(None) };
-        let pattern = last.get(pattern, Pattern::new)?;
+        let pattern = last.get(pattern, Pattern::for_writing)?;
         match pattern.write(time, &zone, text) {
             Some(()) => Ok(Some(())),
             None if pattern.has_zone_name() => {

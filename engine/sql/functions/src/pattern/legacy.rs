@@ -3,7 +3,7 @@
 //! A number has any count of digits, a name is short or long, `S` counts milliseconds, and text behind the time is ignored. A
 //! pattern has the policy in a prefix, so that the choice travels in the plan.
 
-use chrono::{Datelike as _, NaiveDate};
+use chrono::{Datelike as _, Days, NaiveDate};
 use lake_job::pattern_syntax::{Item, read_items};
 
 use super::{Field, Part, Reading, read_part};
@@ -51,7 +51,46 @@ pub(crate) fn split(pattern: &str) -> (Option<TimeParserPolicy>, &str) {
 }
 
 pub(super) fn item(letter: char, count: usize) -> Result<Item<Part>, String> {
-    if letter == 'S' { Ok(Item::Letters(Part::Number(Field::Millisecond, count))) } else { super::item(letter, count) }
+    Ok(Item::Letters(match letter {
+        'S' => Part::Number(Field::Millisecond, count),
+        'Y' => Part::Week(WeekField::Year, count),
+        'w' => Part::Week(WeekField::OfYear, count),
+        'W' => Part::Week(WeekField::OfMonth, count),
+        'u' => Part::Week(WeekField::Day, count),
+        'F' => Part::Week(WeekField::DayInMonth, count),
+        // More letters mean nothing else.
+        'a' | 'Z' => return super::item(letter, 1),
+        'E' | 'M' | 'L' | 'z' => return super::item(letter, count.min(4)),
+        _ => return super::item(letter, count),
+    }))
+}
+
+/// By the calendar of the United States: a week begins on Sunday, and the first one has the first day of the year or month.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum WeekField {
+    /// The year in which the week ends.
+    Year,
+    OfYear,
+    OfMonth,
+    /// From 1 for Monday to 7.
+    Day,
+    /// 2 for the second Friday of a month.
+    DayInMonth,
+}
+
+impl WeekField {
+    pub(super) fn value(self, date: NaiveDate, letters: usize) -> Option<i64> {
+        let days_left = 6 - date.weekday().num_days_from_sunday();
+        let saturday = date.checked_add_days(Days::new(days_left.into()))?;
+        Some(match self {
+            Self::Year if letters == 2 => (saturday.year() % 100).into(),
+            Self::Year => saturday.year().into(),
+            Self::OfYear => (saturday.ordinal0() / 7 + 1).into(),
+            Self::OfMonth => ((date.day0() + days_left) / 7 + 1).into(),
+            Self::Day => date.weekday().number_from_monday().into(),
+            Self::DayInMonth => (date.day0() / 7 + 1).into(),
+        })
+    }
 }
 
 pub(super) fn read(items: &[Item<Part>], text: &str, today: NaiveDate) -> Option<Reading> {

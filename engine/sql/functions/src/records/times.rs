@@ -87,9 +87,9 @@ impl TimeWriter {
     pub(crate) fn new(options: &Options) -> Result<Self> {
         Ok(Self {
             zone: options.zone()?,
-            date: Pattern::new(options.get("dateFormat").unwrap_or("yyyy-MM-dd"))?,
-            time: Pattern::new(options.get("timestampFormat").unwrap_or("yyyy-MM-dd'T'HH:mm:ss.SSSXXXXX"))?,
-            wall_clock: Pattern::new(options.get("timestampNTZFormat").unwrap_or("yyyy-MM-dd'T'HH:mm:ss.SSS"))?,
+            date: Pattern::for_writing(options.get("dateFormat").unwrap_or("yyyy-MM-dd"))?,
+            time: Pattern::for_writing(options.get("timestampFormat").unwrap_or("yyyy-MM-dd'T'HH:mm:ss.SSSXXXXX"))?,
+            wall_clock: Pattern::for_writing(options.get("timestampNTZFormat").unwrap_or("yyyy-MM-dd'T'HH:mm:ss.SSS"))?,
         })
     }
 

@@ -95,6 +95,9 @@ pub(crate) async fn plan(context: SessionContext, names: &Arc<Names>, query: &Qu
     }
     let mut state = context.state();
     state.config_mut().set_extension(names.own.routines.visible(&names.own.locals));
+    if let Some(policy) = names.time_parser_policy() {
+        state.config_mut().set_extension(Arc::new(policy));
+    }
     if let Query::Tree(query) = query {
         Box::pin(names.open_ahead(query, &state.config_options().catalog.default_schema)).await?;
     }

@@ -6,7 +6,7 @@ use arrow::array::StructArray;
 use datafusion::common::ScalarValue;
 use datafusion::error::Result;
 use datafusion::logical_expr::{Expr, lit};
-use lake_engine_functions::pattern_check;
+use lake_engine_functions::{TimeParserPolicy, check_pattern};
 use lake_syntax::{self as ast, ExprId, NodeId};
 
 use crate::resolver::scope::Scope;
@@ -139,10 +139,9 @@ impl Resolver<'_> {
 
     /// Refuses a wrong constant pattern before the first row gets to it.
     pub(super) fn check_pattern(&self, at: ExprId, function: &str, pattern: &Expr) -> Result<()> {
-        match (pattern_check(function), string_literal(pattern)) {
-            (Some(check), Some(pattern)) => check(pattern).map_err(|error| self.unsupported(at, error.message())),
-            _ => Ok(()),
-        }
+        let Some(pattern) = string_literal(pattern) else { return Ok(()) };
+        let policy = self.session.config().get_extension::<TimeParserPolicy>().as_deref().copied();
+        check_pattern(function, pattern, policy).map_err(|error| self.unsupported(at, error.message()))
     }
 
     /// The value of an argument that has to be the same for all rows.
