@@ -116,6 +116,20 @@ def test_a_dynamic_overwrite_replaces_the_partitions_of_its_rows(spark, tmp_path
         assert [row[0] for row in rows()] == expected
 
 
+def test_a_dynamic_overwrite_of_a_table_needs_its_format(spark):
+    """Without one, Spark replaces the whole table, and Databricks only the partitions of the rows."""
+    days = spark.range(3).selectExpr("id", "id AS day")
+    days.write.partitionBy("day").saveAsTable("t")
+    spark.conf.set("spark.sql.sources.partitionOverwriteMode", "dynamic")
+    with pytest.raises(PySparkException, match="replaces the whole table"):
+        days.where("id = 1").write.partitionBy("day").saveAsTable("t", mode="overwrite")
+    for options, count in [({"format": "delta"}, 3), ({"partitionOverwriteMode": "static"}, 1)]:
+        days.where("id = 1").write.partitionBy("day").saveAsTable("t", mode="overwrite", **options)
+        assert spark.table("t").count() == count
+    days.where("id != 1").write.saveAsTable("t", mode="overwrite", overwriteSchema=True)
+    assert spark.table("t").count() == 2
+
+
 def test_write_to_and_insert_into(spark):
     path, frame = "spark-warehouse/sold", lambda *values: spark.createDataFrame(values, "id int, day string")
     for refused in (frame((1, "a")).writeTo("sold").append, frame((1, "a")).writeTo("sold").replace):

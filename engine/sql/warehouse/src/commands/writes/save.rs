@@ -256,6 +256,12 @@ impl Writing<'_> {
             }
             self.session.tolerate(excluded("overwriteSchema"), "keeps the columns and the other partitions")?;
         }
+        if is_dynamic && write.matching == Matching::LikeParquet && write.creation == Creation::InCatalog {
+            // Databricks, whose default format is Delta, keeps the other partitions. So neither answer is safe.
+            let message = "saveAsTable() without format(\"delta\") replaces the whole table in Spark, even in a dynamic overwrite: \
+                           add that format to keep the other partitions, or set the option partitionOverwriteMode to static";
+            self.session.tolerate(EngineError::invalid("write-option", message), "keeps the other partitions")?;
+        }
         Ok(if is_dynamic { Overwritten::Partitions } else { Overwritten::Everything })
     }
 
