@@ -130,6 +130,15 @@ def test_a_dynamic_overwrite_of_a_table_needs_its_format(spark):
     assert spark.table("t").count() == 2
 
 
+def test_a_shared_gateway_overwrites_dynamically_without_a_format(shared_spark):
+    days = shared_spark.range(3).selectExpr("id", "id AS day")
+    days.write.partitionBy("day").saveAsTable("t")
+    days.where("id = 1").write.partitionBy("day").saveAsTable("t", mode="overwrite", partitionOverwriteMode="dynamic")
+    assert shared_spark.table("t").count() == 3
+    with pytest.warns(UserWarning, match="keeps the other partitions"):
+        shared_spark.conf.set("my.key", "1")
+
+
 def test_write_to_and_insert_into(spark):
     path, frame = "spark-warehouse/sold", lambda *values: spark.createDataFrame(values, "id int, day string")
     for refused in (frame((1, "a")).writeTo("sold").append, frame((1, "a")).writeTo("sold").replace):
