@@ -77,7 +77,12 @@ impl HashIndex {
         if !self.next.is_empty() {
             prefetch::load(&self.next, links.iter().map(|link| link.saturating_sub(1) as usize));
         }
-        Search { links, row: 0 }
+        Search::new(links)
+    }
+
+    /// What [`Search::advance`] needs.
+    pub fn next_rows(&self) -> &[u32] {
+        &self.next
     }
 
     #[inline]
@@ -133,9 +138,13 @@ pub struct Search {
 }
 
 impl Search {
+    pub(crate) fn new(links: Vec<u32>) -> Self {
+        Self { links, row: 0 }
+    }
+
     /// The next candidates, for each row in the order of the left ones; `None` after the last row. With the finished rows that have
-    /// none, they are at most `max_pairs`.
-    pub fn advance(&mut self, index: &HashIndex, max_pairs: usize) -> Option<Pairs> {
+    /// none, they are at most `max_pairs`. `next_rows` are those of the index that has started the search.
+    pub fn advance(&mut self, next_rows: &[u32], max_pairs: usize) -> Option<Pairs> {
         let (start, room) = (self.row, max_pairs.max(1));
         if start as usize == self.links.len() {
             return None;
@@ -146,7 +155,7 @@ impl Search {
             // No branch asks whether the row has a candidate, which a processor could not predict.
             (left[count], right[count]) = (link.wrapping_sub(1), row);
             count += usize::from(*link != 0);
-            *link = index.next.get(link.wrapping_sub(1) as usize).copied().unwrap_or(0);
+            *link = next_rows.get(link.wrapping_sub(1) as usize).copied().unwrap_or(0);
             if *link == 0 {
                 row += 1;
             }
@@ -182,7 +191,7 @@ mod tests {
             index.prepend(&left[200..], Some(&nulls.slice(200, 1300)));
             index.prepend(&left[..200], Some(&nulls.slice(0, 200)));
             let (mut search, mut found, mut finished) = (index.search(&right), Vec::new(), Vec::new());
-            while let Some(pairs) = search.advance(&index, max_pairs) {
+            while let Some(pairs) = search.advance(index.next_rows(), max_pairs) {
                 assert!(pairs.left.len() <= max_pairs);
                 found.extend(pairs.right.values().iter().copied().zip(pairs.left.values().iter().copied()));
                 finished.extend(pairs.finished);

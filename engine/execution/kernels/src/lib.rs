@@ -35,6 +35,7 @@ mod simd;
 pub mod sort;
 pub mod top_rows;
 pub mod value_counts;
+pub mod view_index;
 pub mod views;
 pub mod windows;
 

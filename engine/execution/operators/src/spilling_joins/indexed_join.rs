@@ -1,7 +1,7 @@
-//! A join that finds its left rows by an index of ours: of ranges, for `BETWEEN`, `ASOF` and lookups in a history, or of hashes,
-//! for a side that is larger than the caches. Pure.
+//! A join that finds its left rows by an index of ours: of ranges, for `BETWEEN`, `ASOF` and lookups in a history, of hashes,
+//! for a side that is larger than the caches, or of short strings. Pure.
 //!
-//! The index only narrows the pairs. Their keys and the whole filter decide each of them, as in DataFusion's joins
+//! The first two only narrow the pairs. Their keys and the whole filter decide each of them, as in DataFusion's joins
 //! ([design](../../../../../docs/design/query-operators.md#range-joins)).
 
 mod inequalities;
@@ -22,6 +22,7 @@ use datafusion::physical_plan::joins::utils::JoinFilter;
 use datafusion::physical_plan::joins::{HashJoinExec, NestedLoopJoinExec};
 use lake_kernels::hash_index;
 use lake_kernels::range_index::KeyCount;
+use lake_kernels::view_index::ViewIndex;
 
 use self::inequalities::Inequality;
 pub(super) use self::inequalities::{one_sided, side_read};
@@ -34,6 +35,8 @@ use crate::spilling::evaluate;
 const MIN_ROWS_PER_KEY: usize = 8;
 /// DataFusion's hash table is as quick for the rows of so many batches, because it fits the caches.
 const CACHED_BATCHES: usize = 16;
+/// DataFusion may hash the same rows again, for the filter of a scan.
+const MAX_VIEW_INDEX_ROWS: usize = 1 << 15;
 /// Shuffles and buckets have divided the rows by other hashes.
 const SEED: u64 = 0x5241_4e47_4553;
 
@@ -92,6 +95,23 @@ impl IndexCondition {
             && !self.left_keys.is_empty()
             && batches.first().is_some_and(is_gathered)
             && !self.has_dense_key(batches, rows, context)?)
+    }
+
+    /// The same for an index of short strings. DataFusion ends at once without left rows.
+    pub(super) fn is_worth_view_index(&self, batches: &[RecordBatch]) -> Result<bool> {
+        let rows: usize = batches.iter().map(RecordBatch::num_rows).sum();
+        let [key] = self.left_keys.as_slice() else { return Ok(false) };
+        if !(1..=MAX_VIEW_INDEX_ROWS).contains(&rows) || self.nulls == NullEquality::NullEqualsNull {
+            return Ok(false);
+        }
+        for batch in batches {
+            if key.data_type(batch.schema_ref())? != DataType::Utf8View
+                || !ViewIndex::supports(key.evaluate(batch)?.into_array(batch.num_rows())?.as_string_view())
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     /// Whether DataFusion finds the rows in an array, which beats any hash table.

@@ -67,6 +67,10 @@ impl AnyTable {
             if condition.is_worth_range_index(block.batches())? && block.reserve_index(join, context) {
                 return Ok(Self::Indexed(Arc::new(IndexedTable::from_ranges(condition, block)?)));
             }
+            if condition.is_worth_view_index(block.batches())? {
+                let key_sets = join.key_filters.collect(block.batches());
+                return Ok(Self::Indexed(Arc::new(IndexedTable::from_views(condition, block, key_sets)?)));
+            }
             // Only DataFusion's join gives the scans of the right side the bounds of so many keys.
             if dynamic_filter(join).is_none() && condition.is_worth_hash_index(block.batches(), context)? {
                 let key_sets = join.key_filters.collect(block.batches());

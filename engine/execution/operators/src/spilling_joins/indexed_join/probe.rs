@@ -135,7 +135,7 @@ impl IndexedProbe {
     /// The candidates for which the join's condition is true.
     fn matches(&self, right: &RightBatch, mut pairs: Pairs) -> Result<Pairs> {
         // The index has a NULL key only where that equals NULL.
-        for (at, right_key) in right.keys.iter().enumerate() {
+        for (at, right_key) in right.keys.iter().enumerate().filter(|_| !self.table.is_exact()) {
             let left_key = self.table.keys.select(&pairs.left).column(at)?;
             let is_equal = not_distinct(&left_key, &take(right_key, &pairs.right, None)?)?;
             pairs = pairs.filter(is_equal.values());

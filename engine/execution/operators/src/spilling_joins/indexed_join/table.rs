@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, RecordBatch};
+use arrow::array::{ArrayRef, AsArray, RecordBatch};
 use arrow::datatypes::{Field, Schema};
 use datafusion::common::{JoinSide, internal_datafusion_err};
 use datafusion::error::Result;
@@ -11,6 +11,7 @@ use datafusion::physical_expr::expressions::Column;
 use lake_kernels::hash_index::{self, HashIndex};
 use lake_kernels::join_pairs::Pairs;
 use lake_kernels::range_index::{self, Points, RangeIndex};
+use lake_kernels::view_index::ViewIndex;
 
 use super::{IndexCondition, hashes, one_sided};
 use crate::chunks::ChunkedRows;
@@ -37,6 +38,7 @@ enum Index {
     /// For each inequality, with what its ranks leave out of strings.
     Ranges(RangeIndex, Vec<Vec<u8>>),
     Hashes(HashIndex),
+    Views(ViewIndex),
 }
 
 /// Where the search for one right batch stands.
@@ -80,6 +82,26 @@ impl IndexedTable {
         Ok(Self { rows, keys, key_sets, row_bytes, index: Index::Hashes(index), _memory: memory })
     }
 
+    pub(in crate::spilling_joins) fn from_views(
+        condition: &IndexCondition,
+        block: Block,
+        key_sets: KeySets,
+    ) -> Result<Self> {
+        let (rows, row_bytes, memory) = block.concat()?;
+        memory.grow(key_sets.iter().map(|(_, set)| set.bytes()).sum());
+        let keys = left_keys(condition, &rows)?;
+        // The views of a computed key, and the links between the rows of a key.
+        memory.grow(keys.num_rows() * (size_of::<u128>() + size_of::<u32>()));
+        let index = Index::Views(ViewIndex::new(keys.column(0).as_string_view()));
+        let (rows, keys) = (ChunkedRows::new(vec![rows]), ChunkedRows::new(vec![keys]));
+        Ok(Self { rows, keys, key_sets, row_bytes, index, _memory: memory })
+    }
+
+    /// Whether all candidates have equal keys.
+    pub(super) const fn is_exact(&self) -> bool {
+        matches!(self.index, Index::Views(_))
+    }
+
     pub(super) const fn has_ranges(&self) -> bool {
         matches!(self.index, Index::Ranges(..))
     }
@@ -88,6 +110,7 @@ impl IndexedTable {
     pub(super) fn search(&self, condition: &IndexCondition, rows: &RecordBatch, keys: &[ArrayRef]) -> Result<Search> {
         let prefixes = match &self.index {
             Index::Hashes(index) => return Ok(Search::Hashes(index.search(&hashes(keys, rows.num_rows())?))),
+            Index::Views(index) => return Ok(Search::Hashes(index.search(keys[0].as_string_view()))),
             Index::Ranges(_, prefixes) => prefixes,
         };
         let columns = filter_columns(condition, JoinSide::Right, rows)?;
@@ -102,7 +125,8 @@ impl IndexedTable {
     pub(super) fn advance(&self, search: &mut Search, max_pairs: usize) -> Option<Pairs> {
         match (search, &self.index) {
             (Search::Ranges(search), Index::Ranges(index, _)) => search.advance(index, max_pairs),
-            (Search::Hashes(search), Index::Hashes(index)) => search.advance(index, max_pairs),
+            (Search::Hashes(search), Index::Hashes(index)) => search.advance(index.next_rows(), max_pairs),
+            (Search::Hashes(search), Index::Views(index)) => search.advance(index.next_rows(), max_pairs),
             _ => None,
         }
     }

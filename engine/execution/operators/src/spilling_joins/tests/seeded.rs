@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use arrow::datatypes::{Field, Schema};
 use datafusion::logical_expr::Operator;
-use datafusion::physical_expr::expressions::BinaryExpr;
+use datafusion::physical_expr::expressions::{BinaryExpr, CastExpr};
 use datafusion::physical_expr::{LexOrdering, Partitioning, PhysicalExprRef, PhysicalSortExpr};
 use datafusion::physical_plan::collect_partitioned;
 use datafusion::physical_plan::joins::utils::JoinFilter;
@@ -205,5 +205,33 @@ async fn a_large_side_with_sparse_keys_gets_an_index_that_gives_the_rows_of_data
         assert_eq!(found, expected, "seed {seed}: {kind}");
         let is_of_datafusion = |plan: &Plan| plan.metrics().unwrap().sum_by_name("build_input_rows").is_some();
         assert!(is_of_datafusion(&join) && !is_of_datafusion(&plan), "seed {seed}: {kind}");
+    }
+}
+
+#[tokio::test]
+async fn a_small_side_of_short_strings_gets_an_index_that_gives_the_rows_of_datafusion() {
+    let fixture = Fixture::new();
+    let key = || -> PhysicalExprRef { Arc::new(CastExpr::new(column("k", 0), DataType::Utf8View, None)) };
+    // The longest string within a view, and a longer one that begins with it.
+    let (short, long) = (Some(123_456_789_012), Some(1_234_567_890_123));
+    for (seed, kind) in (0_u64..).zip(KINDS.into_iter().flat_map(|kind| [kind; 4])) {
+        let left = side(seed, 1, 3, &[None, Some(0), Some(1), Some(1), if seed % 4 == 2 { long } else { short }]);
+        let right = side(!seed, if seed % 4 == 1 { 3 } else { 1 }, 4, &[None, Some(1), Some(2), short, long]);
+        let mut join = hash_join(left, right, kind).builder().with_on(vec![(key(), key())]);
+        match seed % 4 {
+            1 => join = join.with_filter(Some(less(1))),
+            3 => join = join.with_null_equality(NullEquality::NullEqualsNull),
+            _ => {}
+        }
+        let join = join.build_exec().unwrap();
+        let plan = put(Arc::clone(&join)).unwrap();
+        let (mut found, mut expected) = (lines(&fixture.roomy, &plan).await, lines(&fixture.roomy, &join).await);
+        if !matches!(kind, JoinType::Inner | JoinType::RightSemi | JoinType::RightAnti | JoinType::RightMark) {
+            found.sort();
+            expected.sort();
+        }
+        assert_eq!(found, expected, "seed {seed}: {kind}");
+        let is_of_datafusion = plan.metrics().unwrap().sum_by_name("build_input_rows").is_some();
+        assert_eq!(is_of_datafusion, seed % 4 > 1, "seed {seed}: {kind}");
     }
 }
