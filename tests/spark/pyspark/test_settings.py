@@ -60,6 +60,9 @@ def test_variables_have_the_value_that_they_had_at_the_call(spark):
     spark.sql("RESET day")
     assert tuple(frame.first()) == ("2026-01-05", 6, "", "${n}")
     assert tuple(spark.sql("SET day").first()) == ("day", "<undefined>")
+    assert value(spark, "'${env:LAKE_UNSET} ${a b ${n} ${}a}b${hivevar:unset}'") == "${env:LAKE_UNSET} ${a b 3 b"
+    with pytest.raises(errors.UnsupportedOperationException, match="property of Java"):
+        value(spark, "'${system:user.name}'")
     spark.conf.set("loop", "${loop}")
     with pytest.raises(errors.UnsupportedOperationException, match="expands"):
         value(spark, "'${loop}'")
@@ -88,6 +91,23 @@ def test_the_legacy_parser_and_the_time_zone_hold_in_views_too(spark, tmp_path):
     assert spark.conf.get("spark.sql.session.timeZone") == "Asia/Tokyo"
     spark.range(1).select(F.hour(F.timestamp_seconds("id")).alias("h")).createTempView("hours")
     assert spark.table("hours").first().h == 9
+
+
+def test_an_offset_of_another_form_than_the_pattern_is_null_but_no_error(spark, tmp_path):
+    spark.conf.set("spark.sql.legacy.timeParserPolicy", "CORRECTED")
+    spark.conf.set("spark.sql.ansi.enabled", "false")
+    seconds = "unix_timestamp('1970 -03:30', 'yyyy {}')".format
+    record = "unix_seconds(from_csv('1970 -03:30', 't timestamp', map('timestampFormat', 'yyyy Z', 'mode', '{}')).t)".format
+    assert [value(spark, query) for query in (seconds("XXX"), seconds("Z"), record("PERMISSIVE"))] == [12600, None, None]
+    (tmp_path / "times.csv").write_text("1970 -0330\n1970 -03:30\n")
+    assert [row.t is None for row in spark.read.csv("times.csv", schema="t timestamp", timestampFormat="yyyy Z").collect()] == [False, True]
+    spark.conf.set("spark.sql.legacy.timeParserPolicy", "LEGACY")
+    assert value(spark, seconds("X")) == 10800
+    # Spark raises errors for these, and 0.2.0 has read them.
+    spark.conf.set("spark.sql.legacy.timeParserPolicy", "EXCEPTION")
+    assert value(spark, seconds("X")) == value(spark, record("FAILFAST")) == 12600
+    spark.conf.set("spark.sql.ansi.enabled", "true")
+    assert value(spark, seconds("Z")) == 12600
 
 
 def test_legacy_patterns_write_weeks(spark):

@@ -230,3 +230,8 @@ def test_csv_has_no_zone_without_seconds_and_has_digits_of_other_scripts(spark, 
     (tmp_path / "a.csv").write_text("2026-03-01T08:05Z,１２\n")
     assert spark.read.csv("a.csv", "t timestamp, n int").collect() == [(None, 12)]
     assert spark.read.csv("a.csv", inferSchema=True).collect() == [("2026-03-01T08:05Z", 12)]
+
+
+def test_an_integer_is_rounded_to_a_float_before_its_remainder(spark):
+    spark.conf.set("spark.sql.ansi.enabled", "false")
+    assert rows(spark, "SELECT i % 0.1F, pmod(i, 0.1F) FROM VALUES (2147483647) AS t(i)") == [(2 ** -21, 2 ** -21)]

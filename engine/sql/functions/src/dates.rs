@@ -201,7 +201,7 @@ fn to_date(call: &Call<'_>, on_error: OnError) -> Result<ArrayRef> {
     let mut last = Last::new();
     call.compute::<Date32Type>(|row| {
         let (Some(text), Some(pattern)) = (texts.get(row), patterns.get(row)) else { return Ok(None) };
-        match last.get(pattern, Pattern::new)?.parse(text)? {
+        match last.get(pattern, Pattern::new)?.parse(text, on_error)? {
             Some((local, own)) => Ok(Some(day_of(own.map_or(local, |own| zone.local(own.instant(local)))))),
             None if on_error == OnError::Null => Ok(None),
             None => exec_err!("'{text}' is not written as {}; try_to_date gives NULL for it", legacy::split(pattern).1),

@@ -124,7 +124,7 @@ fn read(call: &Call<'_>, on_error: OnError) -> Result<ArrayRef> {
             None => written::time(text).map(|time| (time, None)),
             Some(patterns) => {
                 let Some(pattern) = patterns.get(row) else { return Ok(None) };
-                last.get(pattern, Pattern::new)?.read(text)
+                last.get(pattern, Pattern::new)?.read(text, on_error)
             }
         };
         match local {

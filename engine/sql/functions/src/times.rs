@@ -18,7 +18,7 @@ use super::call::{Call, Column, OnError};
 use super::dates::first_day;
 use super::function::{function, gives};
 use super::last::Last;
-use super::pattern::{Pattern, legacy};
+use super::pattern::{ParsedZone, Pattern, legacy};
 use super::units::{Unit, find_unit};
 use super::written;
 
@@ -154,18 +154,18 @@ fn instants(call: &Call<'_>, on_error: OnError) -> Result<impl Fn(usize) -> Resu
     let (times, zone) = (if parse.is_some() { None } else { Some(call.instants(0)?) }, call.zone()?);
     Ok(move |row: usize| -> Result<Option<i64>> {
         let Some(parse) = &parse else { return Ok(times.as_ref().and_then(|times| times.get(row))) };
-        Ok(parse(row)?.map(|(local, own)| own.unwrap_or(zone).instant(local)))
+        Ok(parse(row)?.map(|(local, own)| own.unwrap_or(ParsedZone::Named(zone)).instant(local)))
     })
 }
 
 /// What a clock shows, and the zone that the text names.
-type ParsedTime = (i64, Option<Zone>);
+type ParsedTime = (i64, Option<ParsedZone>);
 
 fn parser(call: &Call<'_>, on_error: OnError) -> Result<impl Fn(usize) -> Result<Option<ParsedTime>>> {
     let (texts, patterns, last) = (call.texts(0)?, call.texts_or(1, DEFAULT_PATTERN)?, RefCell::new(Last::new()));
     Ok(move |row: usize| -> Result<Option<ParsedTime>> {
         let (Some(text), Some(pattern)) = (texts.get(row), patterns.get(row)) else { return Ok(None) };
-        match last.borrow_mut().get(pattern, Pattern::new)?.parse(text)? {
+        match last.borrow_mut().get(pattern, Pattern::new)?.parse(text, on_error)? {
             None if on_error == OnError::Fail => {
                 exec_err!(
                     "cannot read '{text}' by the pattern {}; try_to_timestamp gives NULL for it",

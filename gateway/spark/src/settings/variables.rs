@@ -25,10 +25,10 @@ pub(crate) struct Variables {
 }
 
 impl Variables {
-    /// The text with the value of each `${key}`. A key without a value gives nothing, as in Spark; a shared gateway leaves it.
+    /// The text with the value of each `${key}`. A setting without a value gives nothing, as in Spark; a shared gateway leaves it.
     ///
     /// # Errors
-    /// `invalid-job` (code `spark-unsupported`) for a secret, and for values that name each other without end.
+    /// `invalid-job` (code `spark-unsupported`) for a secret, a property of Java, and values that name each other without end.
     pub(crate) fn substitute(&self, text: &str) -> Result<String, Fault> {
         if !text.contains("${") || self.settings.get(SUBSTITUTE).is_some_and(|on| on.eq_ignore_ascii_case("false")) {
             return Ok(text.to_owned());
@@ -39,13 +39,20 @@ impl Variables {
     }
 
     fn expand(&self, mut text: &str, depth: usize, count: &mut usize, result: &mut String) -> Result<(), Fault> {
-        while let Some((before, rest)) = text.split_once("${")
-            && let Some((key, after)) = rest.split_once('}')
-        {
+        while let Some((before, rest)) = text.split_once("${") {
             result.push_str(before);
+            let (key, after) = split_key(rest);
+            let Some(after) = after.strip_prefix('}') else {
+                result.extend(["${", key]);
+                text = after;
+                continue;
+            };
             text = after;
             let Some(value) = self.value(key) else {
-                if self.environment.is_none() || key.is_empty() || key.contains(char::is_whitespace) {
+                if self.environment.is_some() && key.starts_with("system:") {
+                    return Err(unsupported(&format!("${{{key}}}, a property of Java,"), "use ${env:NAME}"));
+                }
+                if self.environment.is_none() || has_foreign_namespace(key) {
                     result.push_str(&format!("${{{key}}}"));
                 }
                 continue;
@@ -71,4 +78,17 @@ impl Variables {
         let key = NAMESPACES.iter().find_map(|namespace| key.strip_prefix(*namespace)).unwrap_or(key);
         self.settings.get(key).or_else(|| self.settings.get(&format!("hivevar:{key}")))
     }
+}
+
+/// The key at the start of a text, and what follows. It has no white space, and may begin with `}`.
+fn split_key(text: &str) -> (&str, &str) {
+    let end = text.char_indices().find(|(at, character)| character.is_whitespace() || (*character == '}' && *at > 0));
+    end.map_or((text, ""), |(at, _)| text.split_at(at))
+}
+
+/// Whether a key such as `env:HOME` names something other than a setting. Spark leaves it if it has no value.
+fn has_foreign_namespace(key: &str) -> bool {
+    let is_word = |text: &str| text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+    let namespace = key.split_once(':').filter(|(namespace, name)| !namespace.is_empty() && !name.is_empty());
+    namespace.is_some_and(|(namespace, _)| is_word(namespace)) && !NAMESPACES.iter().any(|own| key.starts_with(own))
 }

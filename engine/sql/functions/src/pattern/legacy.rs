@@ -6,8 +6,9 @@
 use chrono::{Datelike as _, Days, NaiveDate};
 use lake_job::pattern_syntax::{Item, read_items};
 
-use super::{Field, Part, Reading, read_part};
+use super::{Field, ParsedZone, Part, Reading, offset, read_part};
 use crate::written::number;
+use crate::zone_names;
 
 /// Stands before and behind the date in the prefix.
 const MARK: char = '\u{1}';
@@ -93,8 +94,7 @@ impl WeekField {
     }
 }
 
-pub(super) fn read(items: &[Item<Part>], text: &str, today: NaiveDate) -> Option<Reading> {
-    let mut reading = Reading::default();
+pub(super) fn read(items: &[Item<Part>], text: &str, today: NaiveDate, mut reading: Reading) -> Option<Reading> {
     read_items(items, text, &mut reading, &read_leniently)?;
     if let Some(digits) = reading.year.filter(|_| reading.lacks_century) {
         let earliest = (today.year() - YEARS_BACK, today.month(), today.day());
@@ -120,6 +120,22 @@ fn read_leniently<'a>(part: &Part, next: Option<&Item<Part>>, text: &'a str, rea
         }
         Part::MonthName { .. } => read_part(&Part::MonthName { is_short: false }, next, text, reading),
         Part::DayName { .. } => read_part(&Part::DayName { is_short: false }, next, text, reading),
+        _ if reading.takes_any_zone => read_part(part, next, text, reading),
+        Part::Offset(letter @ ('X' | 'Z'), letters) => read_zone(*letter, *letters, text, reading),
+        Part::ZoneName { .. } => read_zone('z', 1, text, reading),
         _ => read_part(part, next, text, reading),
     }
+}
+
+fn read_zone<'a>(letter: char, letters: usize, text: &'a str, reading: &mut Reading) -> Option<&'a str> {
+    if let Some((seconds, rest)) = offset::read_legacy(letter, letters, text) {
+        reading.zone = Some(ParsedZone::Offset(seconds));
+        return Some(rest);
+    }
+    let (name, rest) = text.split_at_checked(text.bytes().take_while(u8::is_ascii_alphabetic).count())?;
+    if letter == 'X' || matches!(name, "Z" | "GMT") {
+        return None;
+    }
+    reading.zone = Some(ParsedZone::Named(zone_names::find(name)?));
+    Some(rest)
 }

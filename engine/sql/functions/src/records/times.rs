@@ -8,8 +8,9 @@ use datafusion::error::Result;
 use lake_engine_base::zone::{Zone, day_of};
 
 use super::Options;
+use crate::call::OnError;
 use crate::legacy_casts::java_decimals;
-use crate::pattern::Pattern;
+use crate::pattern::{ParsedZone, Pattern};
 use crate::times::timestamp;
 use crate::{string_casts, written};
 
@@ -21,18 +22,21 @@ pub struct TimeParser {
     timestamp: Option<Pattern>,
     timestamp_ntz: Option<Pattern>,
     is_of_call: bool,
+    on_error: OnError,
 }
 
 impl TimeParser {
     /// # Errors
     /// For an invalid pattern.
     pub fn new(options: &Options) -> Result<Self> {
+        let fails_fast = options.get("mode").is_some_and(|mode| mode.eq_ignore_ascii_case("FAILFAST"));
         Ok(Self {
             zone: options.zone()?,
             date: options.get("dateFormat").map(Pattern::new).transpose()?,
             timestamp: options.get("timestampFormat").map(Pattern::new).transpose()?,
             timestamp_ntz: options.get("timestampNTZFormat").map(Pattern::new).transpose()?,
             is_of_call: options.get(Options::OF_CALL).is_some(),
+            on_error: if fails_fast { OnError::Fail } else { OnError::Null },
         })
     }
 
@@ -45,13 +49,13 @@ impl TimeParser {
     /// For a string that gave no value of the type, if the policy of its pattern asks for one.
     pub(super) fn check_invalid(&self, text: &str, data_type: &DataType) -> Result<()> {
         let pattern = if *data_type == DataType::Date32 { &self.date } else { &self.timestamp };
-        pattern.as_ref().map_or(Ok(()), |pattern| pattern.parse(text).map(drop))
+        pattern.as_ref().map_or(Ok(()), |pattern| pattern.parse(text, self.on_error).map(drop))
     }
 
     /// Days since the epoch.
     pub fn date(&self, text: &str) -> Option<i32> {
         match &self.date {
-            Some(pattern) => pattern.read(text).map(|(local, _)| day_of(local)),
+            Some(pattern) => pattern.read(text, self.on_error).map(|(local, _)| day_of(local)),
             None => written::date(text),
         }
     }
@@ -62,14 +66,18 @@ impl TimeParser {
             return written::instant(text, &self.zone)
                 .filter(|_| self.is_of_call || !written::has_zone_without_seconds(text));
         };
-        let (local, zone) = pattern.read(text)?;
-        Some(zone.unwrap_or(self.zone).instant(local))
+        let (local, zone) = pattern.read(text, self.on_error)?;
+        Some(zone.unwrap_or(ParsedZone::Named(self.zone)).instant(local))
     }
 
     /// Microseconds of a wall-clock time. A string with a zone is none.
     pub fn timestamp_ntz(&self, text: &str) -> Option<i64> {
-        let (local, zone) = self.timestamp_ntz.as_ref().map_or_else(|| written::local(text), |by| by.read(text))?;
-        zone.is_none().then_some(local)
+        match &self.timestamp_ntz {
+            Some(pattern) => {
+                pattern.read(text, self.on_error).and_then(|(local, zone)| zone.is_none().then_some(local))
+            }
+            None => written::local(text).and_then(|(local, zone)| zone.is_none().then_some(local)),
+        }
     }
 }
 

@@ -56,6 +56,10 @@ impl Resolver<'_> {
         };
         let [left, right] = sides.map(|side| {
             let on_error = if side.data_type.is_string() { on_error } else { OnError::Fail };
+            // A remainder of floats is exact in doubles, but an integer is first rounded to a float.
+            if result == DataType::Float32 && computed != result && side.data_type.is_integer() {
+                return Ok(cast(self.convert_operand(at, side, &result, on_error)?, computed.clone()));
+            }
             self.convert_operand(at, side, &computed, on_error)
         });
         let (left, right) = (left?, right?);
