@@ -57,6 +57,7 @@ QUOTES = (
     '10,"a ""b"", c",z\n11,"""a""",z\n12,"",z\n13,"a" b,z\n14,"a""",z\n15,"a\\\\",z\n16,a\\"b,z\n17," a ",z\n'
     '18,"{""k"": 1}",z\n19,"""",z\n20,"a"b"c",z\n21,"a"",b",z\n'
 )
+LINE_ENDS = '1,x\r\n2,y\nz\r\n3,z\rw\n4,"p\r\nq\rr\ns"\r\n5,"t"\n6,\n\r\n7,v\r\r\n8,last\n'
 RAGGED = "1,a\nx,b\n3\n4,d,e\n\n  \n,\n"
 VALUES = "1| 1|+1|1.0|1e2|1,000|1.256|1d|NaN|Inf|inf|Infinity|TRUE|t| true|3000000000| "
 TIMES = "2026-01-02|2026-1-2|2026-01-02 03:04:05|2026-01-02T03:04:05.5+01:00|2026|2026-02-30|20260102|02/01/2026"
@@ -85,6 +86,13 @@ CASES: dict[str, Case] = {
     "csv trimmed": read("csv", QUOTES, ignoreLeadingWhiteSpace=True, ignoreTrailingWhiteSpace=True),
     "csv without quotes": read("csv", '"a,b"\n', quote=""),
     "csv multiline": read("csv", 'a,b\r\n1,"x\r\ny"\r\n\r\n2,z', header=True, multiLine=True),
+    "csv multiline after a line feed": read("csv", "a,b\n" + LINE_ENDS, multiLine=True),
+    "csv multiline after both": read("csv", "a,b\r\n" + LINE_ENDS, multiLine=True),
+    "csv multiline after a return": read("csv", "a,b\r" + LINE_ENDS, multiLine=True),
+    "csv multiline after a quoted line feed": read("csv", '"a\nc",b\r\n' + LINE_ENDS, header=True, multiLine=True),
+    "csv multiline with line feeds": read("csv", "a,b\n" + LINE_ENDS, multiLine=True, lineSep="\n"),
+    "csv multiline with both": read("csv", "a,b\r\n" + LINE_ENDS, multiLine=True, lineSep="\r\n"),
+    "csv multiline of one column": read("csv", "a\r\n1\n2\n3\n", header=True, inferSchema=True, multiLine=True),
     "csv permissive": read("csv", RAGGED, "n int, s string" + BAD),
     "csv dropped": read("csv", RAGGED, "n int, s string", mode="DROPMALFORMED"),
     "csv dropped and pruned": read("csv", RAGGED, "n int, s string", select="s", mode="DROPMALFORMED"),

@@ -139,6 +139,9 @@ impl CsvDecoder {
 
 impl RecordDecoder for CsvDecoder {
     fn decode(&mut self, window: Window<'_>, place: &Place<'_>) -> Result<Decoded> {
+        if !self.syntax.detect_line_end(window.bytes, window.is_last) {
+            return Ok(Decoded { consumed: 0, batch: None, reached_end: false });
+        }
         self.cursor.rewind(&window);
         let batch = if self.awaits_header && place.piece_start == 0 && self.pass_header(&window, place.file)? {
             None

@@ -45,8 +45,11 @@ pub(in crate::spark) async fn schema(
 }
 
 async fn first_record(file: &OpenFile, options: &Options) -> Result<Vec<String>> {
-    let syntax = CsvSyntax::new(options)?;
+    let mut syntax = CsvSyntax::new(options)?;
     let (mut input, _) = input::open_text(file, 0, declared_encoding(options)?).await?;
+    while !syntax.detect_line_end(&input.window, input.is_last) {
+        input.grow(file).await?;
+    }
     loop {
         if input.offset == 0 {
             input.consume(mark_length(&input.window));

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use lake_engine_functions::records::{CsvSyntax, FieldBuffer, LineEnd};
 use lake_kernels::csv::{OFFSET, QUOTED, Shape, plain_records};
-use memchr::{memchr, memchr_iter, memmem, memrchr};
+use memchr::{memchr, memchr_iter, memchr2_iter, memmem, memrchr};
 
 use crate::lines::Window;
 use crate::spark::text::{BATCH_ROWS, Cursor};
@@ -22,7 +22,7 @@ pub(super) struct Records {
     /// For each record that is not plain, its fields in `fields`. It ends with the last such record.
     pub(super) parsed: Vec<Option<Range<usize>>>,
     fields: FieldBuffer,
-    /// Offsets in the file before which there is no escape, no doubled quote and no lone carriage return.
+    /// Offsets in the file before which there is no escape, no doubled quote and no line end that the kernel misreads.
     plain_until: [u64; 3],
 }
 
@@ -35,7 +35,8 @@ impl Records {
     pub(super) fn shape(&self, syntax: &CsvSyntax) -> Option<Shape> {
         let (&[delimiter], quote) = (syntax.delimiter.as_slice(), syntax.quote?) else { return None };
         let (comment, width) = (syntax.comment, self.width);
-        let is_plain = syntax.line_end == LineEnd::Usual && !syntax.trims_start && !syntax.trims_end;
+        let ends_with_line_feeds = matches!(syntax.line_end, LineEnd::Usual | LineEnd::Detected([.., b'\n']));
+        let is_plain = ends_with_line_feeds && !syntax.trims_start && !syntax.trims_end;
         is_plain.then_some(Shape { delimiter, quote, comment, width, most_records: BATCH_ROWS, owned_until: 0 })
     }
 
@@ -104,8 +105,8 @@ impl Records {
             true => None,
             false => memmem::find_iter(rest, &pair).find(|at| !is_empty_field(*at)),
         };
-        let lone_return = || memchr_iter(b'\r', rest).find(|at| rest.get(at + 1) != Some(&b'\n'));
-        let searches: [&dyn Fn() -> Option<usize>; 3] = [&escape, &doubled, &lone_return];
+        let other_line_end = || first_other_line_end(rest, &syntax.line_end);
+        let searches: [&dyn Fn() -> Option<usize>; 3] = [&escape, &doubled, &other_line_end];
         // The next search begins with the line that the window cuts off.
         let whole_lines = || memrchr(b'\n', rest).map_or(0, |at| at + 1);
         let mut length = rest.len();
@@ -116,6 +117,17 @@ impl Records {
             length = length.min(usize::try_from(*until - position).unwrap_or(length));
         }
         length
+    }
+}
+
+/// The kernel ends a record at each line feed, and drops the carriage returns before it.
+fn first_other_line_end(bytes: &[u8], line_end: &LineEnd) -> Option<usize> {
+    let has = |at: usize, byte: u8| bytes.get(at) == Some(&byte);
+    match line_end {
+        LineEnd::Detected(b"\n") => memchr(b'\r', bytes),
+        LineEnd::Detected(_) => memchr2_iter(b'\r', b'\n', bytes)
+            .find(|&at| if has(at, b'\r') { !has(at + 1, b'\n') } else { !has(at.wrapping_sub(1), b'\r') }),
+        _ => memchr_iter(b'\r', bytes).find(|at| !has(at + 1, b'\n')),
     }
 }
 

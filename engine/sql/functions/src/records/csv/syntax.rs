@@ -3,8 +3,12 @@
 use std::ops::Range;
 
 use lake_engine_base::Result;
+use memchr::memmem;
 
 use crate::records::{LineEnd, Options};
+
+/// How far behind a line feed the end of its value is searched. See [`CsvSyntax::keeps_line_feed`].
+const MAX_LOOKAHEAD: usize = 16 << 10;
 
 /// The characters with a meaning.
 #[derive(Debug)]
@@ -19,6 +23,8 @@ pub struct CsvSyntax {
     pub trims_start: bool,
     pub trims_end: bool,
     is_multiline: bool,
+    /// Until [`Self::detect_line_end`] has seen one.
+    awaits_line_end: bool,
 }
 
 /// The fields of records, without their quotes and escapes.
@@ -42,17 +48,33 @@ impl CsvSyntax {
     /// `invalid-job` for an option with an invalid value.
     pub fn new(options: &Options) -> Result<Self> {
         let (quote, escape) = (options.character("quote", Some(b'"'))?, options.character("escape", Some(b'\\'))?);
+        let (is_multiline, separator) = (options.flag("multiLine", false)?, options.line_separator()?);
+        let line_end = match separator {
+            Some("\r\n") if is_multiline => LineEnd::Detected(b"\r\n"),
+            _ => LineEnd::new(options)?,
+        };
         Ok(Self {
             delimiter: options.delimiter()?.into_bytes(),
             quote,
             escape: escape.filter(|_| escape != quote),
             doubles_quotes: escape == quote || (options.is_lenient() && options.get("escape").is_none()),
             comment: options.character("comment", None)?,
-            line_end: LineEnd::new(options)?,
+            line_end,
             trims_start: options.flag("ignoreLeadingWhiteSpace", false)?,
             trims_end: options.flag("ignoreTrailingWhiteSpace", false)?,
-            is_multiline: options.flag("multiLine", false)?,
+            is_multiline,
+            awaits_line_end: is_multiline && separator.is_none(),
         })
+    }
+
+    /// Must see the start of a file before [`Self::record`] does. Returns `false` when more bytes must be seen.
+    pub fn detect_line_end(&mut self, start: &[u8], is_last: bool) -> bool {
+        if self.awaits_line_end
+            && let Some(line_end) = LineEnd::detect(start, is_last)
+        {
+            (self.line_end, self.awaits_line_end) = (line_end, false);
+        }
+        !self.awaits_line_end
     }
 
     /// Appends the fields of the first record; a blank line or a comment has none. Returns its length without and with its line
@@ -71,7 +93,8 @@ impl CsvSyntax {
         let rest = self.fields(bytes, fields);
         let end = bytes.len() - rest.len();
         let next = end + self.line_end.length_at(rest);
-        (is_last || next < bytes.len()).then_some((end, next))
+        let lookahead = if self.separator_besides(rest).is_some() { MAX_LOOKAHEAD } else { 0 };
+        (is_last || next + lookahead < bytes.len()).then_some((end, next))
     }
 
     /// Appends the fields of one record, and returns what follows the last one.
@@ -97,9 +120,11 @@ impl CsvSyntax {
         }
     }
 
+    /// `value` is not empty after a stray quote.
     fn unquoted<'a>(&self, mut rest: &'a [u8], value: &mut Vec<u8>) -> &'a [u8] {
+        let has_stray_quote = !value.is_empty();
         while let [byte, next @ ..] = rest
-            && !self.ends_field(rest)
+            && (!self.ends_field(rest) || (!has_stray_quote && !value.is_empty() && self.keeps_line_feed(rest)))
         {
             value.push(*byte);
             rest = next;
@@ -130,11 +155,30 @@ impl CsvSyntax {
                     value.insert(0, quote);
                     return self.unquoted(rest, value);
                 }
-                [b'\r', b'\n', next @ ..] if self.is_multiline => (b'\n', next),
+                [b'\r', ..] if self.is_multiline && self.line_end.length_at(rest) > 0 => {
+                    (b'\n', rest.get(self.line_end.length_at(rest)..).unwrap_or_default())
+                }
                 [first, next @ ..] => (*first, next),
             };
             value.push(byte);
             rest = next;
+        }
+    }
+
+    /// Where lines end with a carriage return, Spark keeps a line feed within a value without quotes, as databases export it. But if
+    /// it sees no other end of the value, the line feed ends the record.
+    fn keeps_line_feed(&self, rest: &[u8]) -> bool {
+        let Some(separator) = self.separator_besides(rest) else { return false };
+        let ahead = rest.get(..MAX_LOOKAHEAD).unwrap_or(rest);
+        [separator, &self.delimiter].iter().any(|end| memmem::find(ahead, end).is_some())
+    }
+
+    /// The file's own line end, if `rest` begins with a line feed and that is another one.
+    #[inline]
+    fn separator_besides(&self, rest: &[u8]) -> Option<&'static [u8]> {
+        match (rest, &self.line_end) {
+            ([b'\n', ..], LineEnd::Detected(separator @ [b'\r', ..])) => Some(separator),
+            _ => None,
         }
     }
 
