@@ -332,7 +332,7 @@ pub(super) async fn columns(client: &Client, plan: Option<Bytes>) -> Result<Sche
     let columns = Box::pin(client.check_query(&query)).await?.reported;
     // `lake_spark` asks for the columns of each read when the program makes it.
     if let Some(plan_id) = plan::number_of_read(plan.as_ref())?.filter(|_| client.files.program.is_some()) {
-        client.read_columns.insert(plan_id, &columns);
+        client.read_columns.insert(plan_id, columns.fields().iter().map(|field| field.name().clone()).collect());
     }
     Ok(columns)
 }

@@ -8,9 +8,9 @@ mod cache;
 mod configuration;
 mod lent;
 mod queries;
-mod read_columns;
 mod replaced_functions;
 mod restarts;
+mod step_cache;
 mod views;
 mod warnings;
 
@@ -41,8 +41,8 @@ use tokio_util::sync::CancellationToken;
 pub(super) use self::cache::{CachedFrame, FrameKey, LocalCheckpoint, PersistedFrame};
 pub(super) use self::lent::{Lent, NamedFunction};
 use self::queries::Checked;
-use self::read_columns::ReadColumns;
 use self::replaced_functions::ReplacedFunctions;
+use self::step_cache::StepCache;
 use self::warnings::Warnings;
 use super::files::{Files, Listings};
 use super::names::{DEFAULT, root_schema};
@@ -74,7 +74,10 @@ pub(super) struct Client {
     /// What `spark.read` may open.
     pub(super) files: Arc<Files>,
     pub(super) listings: Listings,
-    pub(super) read_columns: ReadColumns,
+    /// The columns that tables had when they were read, by the client's number of the step.
+    pub(super) read_columns: StepCache<i64, Vec<String>>,
+    /// What `analyze()` of table functions has said, by that number and a hash of the call.
+    pub(super) analyze_results: StepCache<(i64, u64), Arc<serde_json::Value>>,
     pub(super) session: Held<Session>,
     /// `spark.sql(…)` has a query checked, and the next call asks for its rows.
     checked: Mutex<Option<Checked>>,
@@ -145,7 +148,8 @@ impl Client {
             warehouse: warehouse.clone(),
             files: files.clone(),
             listings: Listings::default(),
-            read_columns: ReadColumns::default(),
+            read_columns: StepCache::default(),
+            analyze_results: StepCache::default(),
             session: Held::new(session),
             checked: Mutex::default(),
             settings: Mutex::new(if warehouse.policy().follows_spark {

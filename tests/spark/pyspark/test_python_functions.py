@@ -6,7 +6,7 @@ import pytest
 from pyspark.errors import PySparkException
 from pyspark.sql import Row
 from pyspark.sql import functions as F
-from pyspark.sql.types import StructType
+from pyspark.sql.types import IntegerType, StructType
 from pyspark.sql.udtf import AnalyzeResult, OrderingColumn, PartitioningColumn, SelectedColumn, SkipRestOfInputTableException
 
 
@@ -91,6 +91,26 @@ def test_each_partition_of_a_table_has_an_instance(spark):
     assert rows(F.udtf(FirstTwo, returnType="a long, b long")(frame.asTable().partitionBy("k").orderBy(F.desc("n")))) == [(4, 2), (5, 3)]
     assert rows(F.udtf(Analyzed)(frame.asTable())) == [(0, 20), (10, 30)]
     assert rows(Same(frame.asTable())) == rows(frame.select("n"))
+
+
+def test_a_data_frame_keeps_what_analyze_has_said(spark, tmp_path):
+    header = tmp_path / "header"
+
+    class Named:
+        @staticmethod
+        def analyze():
+            return AnalyzeResult(StructType().add(header.read_text(), IntegerType()))
+
+        def eval(self):
+            yield (1,)
+
+    named = spark.udtf.register("named", F.udtf(Named))
+    frames = []
+    for name in "ab":
+        header.write_text(name)
+        frames += [named(), spark.sql("SELECT * FROM named()")]
+        assert [frame.columns for frame in frames[-2:]] == [[name], [name]]
+    assert [frame.select("*").first().asDict() for frame in frames] == [{"a": 1}, {"a": 1}, {"b": 1}, {"b": 1}]
 
 
 def test_columns_have_the_capitals_and_keywords_of_their_calls(spark):

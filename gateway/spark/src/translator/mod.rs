@@ -244,7 +244,7 @@ impl<'a> Translator<'a> {
                     let inputs = done.split_off(first_input);
                     let mut frame = Box::pin(self.add_step(&kind, inputs)).await?;
                     if let Some(id) = step.plan_id {
-                        let columns = self.client.read_columns.get(id);
+                        let columns = self.client.read_columns.get(id).unwrap_or_default();
                         frame.plan = self.plan(Plan::Frame { input: frame.plan, id: FrameId(id), settings, columns });
                         self.frames.insert(id, frame.plan);
                     }

@@ -51,7 +51,7 @@ impl Translator<'_> {
                 let query = self.bound_query(statement).await?;
                 let plan = self.tree.graft_plan(&query.tree, query.root);
                 self.link_functions(plan)?;
-                Box::pin(self.link_table_functions(plan)).await?;
+                Box::pin(self.link_table_functions(plan, &text)).await?;
                 return Ok(Translated { plan: self.with_stream_views(plan).await?, description: text });
             }
             RelType::Read(read) => return self.read(read).await,

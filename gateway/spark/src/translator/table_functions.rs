@@ -2,6 +2,9 @@
 //!
 //! A call is a function of rows, which are its arguments. In a lateral join it is `inline` of a function that gives arrays.
 
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::sync::Arc;
+
 use arrow::array::AsArray as _;
 use arrow::compute::cast;
 use arrow::datatypes::DataType;
@@ -36,6 +39,13 @@ struct TableArgument {
     order_by: Vec<SortKey>,
 }
 
+/// Tells a call from the others of its step.
+#[derive(Hash)]
+enum CallSite<'a> {
+    Message(&'a Bytes),
+    Sql { text: &'a str, position: usize },
+}
+
 impl Translator<'_> {
     /// The rows of a call, and its text. Its message has the same fields as that of other functions.
     pub(super) async fn python_table(&mut self, bytes: &Bytes) -> Result<(PlanId, String), Fault> {
@@ -57,13 +67,15 @@ impl Translator<'_> {
                 _ => arguments.push(self.value(Some(&value))?),
             }
         }
-        let plan = self.table_call(Function::parse(&sent)?, arguments, table).await?;
+        let plan = self.table_call(Function::parse(&sent)?, arguments, table, CallSite::Message(bytes)).await?;
         Ok((plan, format!("{}(…)", sent.function_name)))
     }
 
     /// Replaces the calls of what `spark.udtf.register` has named in a query of SQL.
-    pub(super) async fn link_table_functions(&mut self, root: PlanId) -> Result<(), Fault> {
+    pub(super) async fn link_table_functions(&mut self, root: PlanId, text: &str) -> Result<(), Fault> {
+        let mut position = 0;
         while let Some((id, call, mut function)) = self.innermost_call(root) {
+            position += 1;
             function.names = argument_names(&call)?;
             let (mut arguments, mut table) = (Vec::new(), None);
             let values = call.arguments.iter().chain(call.named_arguments.iter().map(|(_, value)| value));
@@ -77,7 +89,7 @@ impl Translator<'_> {
                     return Err(unsupported("a function of several tables", "join them first"));
                 }
             }
-            let input = self.table_call(function, arguments, table).await?;
+            let input = self.table_call(function, arguments, table, CallSite::Sql { text, position }).await?;
             self.tree[id] = Plan::Alias { input, name: Some(call.name), columns: Vec::new() };
             for node in self.tree.descendants(root) {
                 if let NodeId::Plan(id) = node
@@ -168,6 +180,7 @@ impl Translator<'_> {
         mut function: Function,
         mut arguments: Vec<ExprId>,
         mut table: Option<TableArgument>,
+        site: CallSite<'_>,
     ) -> Result<PlanId, Fault> {
         let is_column = |node: NodeId| matches!(node, NodeId::Expr(id) if matches!(self.tree[id], Expr::Column { .. }));
         let has_columns = arguments.iter().flat_map(|value| self.tree.descendants(*value)).any(is_column);
@@ -177,7 +190,7 @@ impl Translator<'_> {
         }
         function.options.insert("table".to_owned(), json!(table.as_ref().map(|table| table.index)));
         if function.returns.is_empty() {
-            let result = Box::pin(self.analyze(function.clone(), arguments.clone(), table.as_ref())).await?;
+            let result = Box::pin(self.analyze_once(&function, &arguments, table.as_ref(), site)).await?;
             function.returns = type_in_json(&result["schema"].to_string())?;
             function.options.insert("analysis".to_owned(), result["pickled"].clone());
             if let Some(table) = &mut table {
@@ -224,6 +237,33 @@ impl Translator<'_> {
             items.iter().enumerate().map(|(index, item)| self.alias(*item, &format!("_lake_{index}"))).collect();
         let input = self.select(input, items);
         if keys.is_empty() { input } else { self.plan(Plan::Sort { input, order: Order { keys, is_global: true } }) }
+    }
+
+    /// `analyze` may read a file or a clock, so all actions of a data frame share its first answer, as in classic Spark.
+    async fn analyze_once(
+        &mut self,
+        function: &Function,
+        arguments: &[ExprId],
+        table: Option<&TableArgument>,
+        site: CallSite<'_>,
+    ) -> Result<Arc<Value>, Fault> {
+        let Some(plan_id) = self.step.nearest_id else {
+            return self.analyze(function.clone(), arguments.to_vec(), table).await.map(Arc::new);
+        };
+        let mut hasher = DefaultHasher::new();
+        site.hash(&mut hasher);
+        if let Some(table) = table {
+            self.columns(table.plan).await?.hash(&mut hasher);
+        }
+        let (hash, results) = (hasher.finish(), &self.client.analyze_results);
+        // `spark.sql` has its query checked under one number, and gives the data frame the next.
+        let checked = matches!(site, CallSite::Sql { .. }).then_some(plan_id.saturating_sub(1));
+        if let Some(result) = results.get((plan_id, hash)).or_else(|| results.get((checked?, hash))) {
+            return Ok(result);
+        }
+        let result = Arc::new(self.analyze(function.clone(), arguments.to_vec(), table).await?);
+        self.client.analyze_results.insert((plan_id, hash), Arc::clone(&result));
+        Ok(result)
     }
 
     /// What `analyze` says to these arguments. A table is a NULL of the type of its rows.
