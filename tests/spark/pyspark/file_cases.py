@@ -63,6 +63,7 @@ VALUES = "1| 1|+1|1.0|1e2|1,000|1.256|1d|NaN|Inf|inf|Infinity|TRUE|t| true|30000
 TIMES = "2026-01-02|2026-1-2|2026-01-02 03:04:05|2026-01-02T03:04:05.5+01:00|2026|2026-02-30|20260102|02/01/2026"
 JSONS = '1|1.50|"1"|""|true|null|"NaN"|NaN|{"x": 1.0}|[1, "a"]|[1]|{"x": 2}|1e2|"2026-01-02"|3000000000'
 RECORDS = '{"a":1}\nnot json\n\n[{"a":2},{"a":3}]\n[]\n5\nnull\n{"a":4} {"a":5}\n{"a":6,\n{"A":7}\n{\'a\':8}\n{"a":9,"a":10}\n[1]\n'
+LATIN_JSON = b'{"a":"caf\xe9 x"}\n{"a":"ok"}\n{"a":"\xef\xbf\xbd"}\n'
 LOOSE = '{a:"1"}\n{"a":/* c */"2"}\n{"n":007}\n{"a":"\\q"}\n{"a":"x\ty"}\n{"a":"\\u00e9\\ud83d\\ude00\\n"}\n{"n":1,}\n'
 TREE = {"a.csv": "1\n", "b.txt": "2\n", "archive/c.csv": "3\n", "_d.csv": "4\n", ".e.csv": "5\n", "f.tmp": "6\n"}
 PARTS = {"y=2026/m=01/a": "1\n", "y=2026/m=2/a": "2\n", "y=2027/m=__HIVE_DEFAULT_PARTITION__/a": "3\n"}
@@ -133,6 +134,14 @@ CASES: dict[str, Case] = {
     "csv nested": read("csv", "1\n", "a array<int>"),
     "json records": read("json", RECORDS, "a int" + BAD),
     "json records inferred": read("json", RECORDS.replace("A", "Z").replace(',"a":10', "")),
+    "json invalid bytes": read("json", LATIN_JSON, "a string"),
+    "json invalid bytes inferred": read("json", LATIN_JSON, select="a"),
+    "json invalid bytes dropped": read("json", LATIN_JSON, "a string", mode="DROPMALFORMED"),
+    "json invalid bytes failfast": read("json", LATIN_JSON, "a string", mode="FAILFAST"),
+    "json invalid bytes in a document": read("json", b'{"a":\n"caf\xe9 x"}', "a string", multiLine=True),
+    "xml text beside attributes": read("xml", '<t><r><a u="k"/></r><r><a>5</a></r></t>', rowTag="r"),
+    "xml text beside elements": read("xml", "<t><r><p>t</p></r><r><p><q>1</q><q>2</q></p></r></t>", rowTag="r"),
+    "xml text beside text with attributes": read("xml", '<t><r><a u="k">4</a></r><r><a>5</a></r></t>', rowTag="r"),
     "json dropped": read("json", RECORDS, "a int", mode="DROPMALFORMED"),
     "json failfast": read("json", RECORDS, "a int", mode="FAILFAST"),
     "json values": read(

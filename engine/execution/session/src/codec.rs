@@ -39,7 +39,7 @@ use crate::security_barrier::SecurityBarrierExec;
 use crate::subplan_exec::SubplanExec;
 
 /// Version of the bytes; checked when a worker registers and when a driver submits a query.
-pub const VERSION: u32 = 27;
+pub const VERSION: u32 = 28;
 
 const MAGIC: &[u8; 4] = b"LAKE";
 /// Stands before the time zone of a function. Those in Python do not begin like this: protobuf has no field 0.

@@ -21,6 +21,7 @@ use datafusion::prelude::SessionContext;
 pub use lake_engine_base::dialect::FILE_METADATA;
 use lake_engine_base::dialect::{self, FILE_NAME};
 
+use super::line_bytes::{LINE_BYTES, mark_casts};
 use super::provider::FilesProvider;
 use super::spark::{FileTable, metadata_type};
 
@@ -29,6 +30,7 @@ use super::spark::{FileTable, metadata_type};
 enum Question {
     Name,
     Metadata,
+    LineBytes,
 }
 
 /// Makes the scan of a whole table anew, with this column about each row's file; `None` for a table that it does not know.
@@ -45,6 +47,7 @@ impl FileCall {
         match self.question {
             Question::Name => FILE_NAME,
             Question::Metadata => FILE_METADATA,
+            Question::LineBytes => LINE_BYTES,
         }
     }
 
@@ -79,8 +82,13 @@ impl AnalyzerRule for FileNames {
     }
 
     fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> Result<LogicalPlan> {
-        let [name, metadata] =
-            [Question::Name, Question::Metadata].map(|question| FileCall { question, tables: self.0 });
+        let [bytes, name, metadata] = [Question::LineBytes, Question::Name, Question::Metadata]
+            .map(|question| FileCall { question, tables: self.0 });
+        let read_bytes = |step| match mark_casts(step)? {
+            marked if marked.transformed => answered(marked.data, bytes),
+            unchanged => Ok(unchanged),
+        };
+        let plan = plan.transform_up_with_subqueries(read_bytes)?.data;
         let plan = plan.transform_up_with_subqueries(|step| answered(step, name))?.data;
         Ok(plan.transform_up_with_subqueries(|step| answered(step, metadata))?.data)
     }
@@ -168,7 +176,11 @@ fn scanned(scan: TableScan, call: FileCall) -> Result<LogicalPlan> {
         return refused();
     }
     let is_whole = scan.projection.is_none() && scan.filters.is_empty() && scan.fetch.is_none();
-    let kind = if call.question == Question::Name { DataType::Utf8 } else { metadata_type() };
+    let kind = match call.question {
+        Question::Name => DataType::Utf8,
+        Question::Metadata => metadata_type(),
+        Question::LineBytes => DataType::BinaryView,
+    };
     let column = Field::new(call.column(), kind, true);
     if is_whole && let Some(plan) = (call.tables)(&scan, &column)? {
         return Ok(plan);

@@ -6,7 +6,8 @@
 //! `encoding`, `gunzip` and `unzip` (what the bytes are text of), `lines` (bytes to batches), `values` and `columns` (text to
 //! types), `text` (what a faulty row becomes), `totals` (rows that add up the others), `days` (dates that spreadsheets
 //! saved as numbers), one per format, `exec` and `wire` (the node and its bytes),
-//! `temporary` (files of our own that are read like them), `file_names` (the file that a row is from).
+//! `temporary` (files of our own that are read like them), `file_names` (the file that a row is from),
+//! `line_bytes` (the bytes of a line that is not UTF-8).
 //! `spark` reads files by the rules of `spark.read`.
 //! Never here: databases, Delta tables, writing.
 
@@ -29,6 +30,7 @@ mod infer;
 mod input;
 pub mod json;
 mod kind;
+mod line_bytes;
 mod lines;
 mod listing;
 mod lossless;

@@ -69,8 +69,9 @@ impl CsvDecoder {
         if found.to_lowercase() == expected.to_lowercase() {
             return Ok(true);
         }
-        let message =
-            format!("the header of '{file}' has {found}, and the schema {expected}: correct one, or set enforceSchema");
+        let message = format!(
+            "CSV header does not conform to the schema: '{file}' has {found}, expected {expected}; correct one, or set enforceSchema"
+        );
         Err(EngineError::new(ErrorClass::DataQuality, ErrorCode::BadFile, message))
     }
 

@@ -5,7 +5,7 @@ pub(super) mod records;
 
 use std::borrow::Cow;
 
-use arrow::array::{Array, AsArray, RecordBatch, StringViewArray, UInt64Array};
+use arrow::array::{Array, AsArray, RecordBatch, UInt64Array};
 use arrow::compute::take_arrays;
 use arrow::datatypes::{ArrowNativeType, DataType};
 use lake_engine_base::Result;
@@ -20,6 +20,7 @@ pub(super) struct JsonRowDecoder {
     plan: RowPlan,
     /// An array of structs with the fields that are parsed.
     record_type: DataType,
+    is_lenient: bool,
 }
 
 impl JsonRowDecoder {
@@ -30,13 +31,16 @@ impl JsonRowDecoder {
             decoder: JsonDecoder::new(options, JsonOrigin::File)?,
             plan,
             record_type: DataType::new_list(row, true),
+            is_lenient: options.is_lenient(),
         })
     }
 
-    pub(super) fn decode(&self, records: &StringViewArray, file: &str) -> Result<RecordBatch> {
-        let records: Vec<_> =
-            records.iter().flatten().filter(|record| !self.decoder.syntax.is_blank(record)).map(Some).collect();
-        let DecodedJson { values, mut malformed } = self.decoder.decode(&records, &self.record_type)?;
+    pub(super) fn decode(&self, batch: &RecordBatch, file: &str) -> Result<RecordBatch> {
+        let (records, to_parse): (Vec<_>, Vec<_>) = records::records_in(batch, self.is_lenient)?
+            .filter(|(record, _)| !self.decoder.syntax.is_blank(record))
+            .map(|(record, is_parsed)| (record, is_parsed.then_some(record)))
+            .unzip();
+        let DecodedJson { values, mut malformed } = self.decoder.decode(&to_parse, &self.record_type)?;
         let arrays = values.as_list::<i32>();
         let objects = arrays.values().as_struct();
         let mut object_of_row = Vec::with_capacity(objects.len());
@@ -62,7 +66,7 @@ impl JsonRowDecoder {
         malformed.sort_unstable();
         let malformed = record_of_row.iter().enumerate().filter(|(_, record)| malformed.binary_search(record).is_ok());
         self.plan.assemble(record_of_row.len(), &columns, malformed.map(|(row, _)| row).collect(), file, |row| {
-            Cow::Borrowed(record_of_row.get(row).and_then(|record| *records.get(*record)?).unwrap_or_default())
+            Cow::Borrowed(record_of_row.get(row).and_then(|record| records.get(*record).copied()).unwrap_or_default())
         })
     }
 }

@@ -57,6 +57,8 @@ pub(super) enum ColumnSource {
     Partition(usize),
     Url,
     Metadata,
+    /// The line of a text file as it is stored.
+    LineBytes,
 }
 
 /// A row of the work list.
@@ -145,7 +147,11 @@ impl SparkScan {
         let fields: Fields = reader.scan.table.fields().iter().take(self.data_columns).cloned().collect();
         let (data, options) = (Arc::new(Schema::new(fields)), &self.options);
         match (self.format, part) {
-            (Format::Text, _) => text::read_lines(file, part, options).await,
+            (Format::Text, _) => {
+                let (output, lines) =
+                    (Arc::new(reader.scan.table.project(projection)?), text::read_lines(file, part, options).await?);
+                Ok(lines.map(move |batch| text::text_rows(&batch?, &output)).boxed())
+            }
             (Format::Avro, _) => {
                 Ok(avro::read_with(file, Arc::new(data.project(projection)?), BATCH_ROWS, avro::Casts::Spark))
             }
@@ -162,7 +168,7 @@ impl SparkScan {
                 let decoder = JsonRowDecoder::new(RowPlan::new(&data, projection, options)?, options)?;
                 let name = file.name.clone();
                 let lines = read_records(file, part, options).await?;
-                Ok(lines.map(move |batch| decoder.decode(text::lines_in(&batch?)?, &name)).boxed())
+                Ok(lines.map(move |batch| decoder.decode(&batch?, &name)).boxed())
             }
             (Format::Parquet, Part::RowGroups { groups, of, .. }) => {
                 let stored = variants::stored_columns(&data);
@@ -196,7 +202,7 @@ impl SparkScan {
     /// The one value that a column has in a piece; `None` for a column of the file.
     fn constant(&self, column: usize, field: &Field, piece: &FilePiece) -> Result<Option<ArrayRef>> {
         Ok(Some(match self.sources.get(column) {
-            None | Some(ColumnSource::Data) => return Ok(None),
+            None | Some(ColumnSource::Data | ColumnSource::LineBytes) => return Ok(None),
             Some(ColumnSource::Partition(at)) => {
                 self.partition_column(field, &[piece.partition.get(*at).and_then(Option::as_deref)])?
             }

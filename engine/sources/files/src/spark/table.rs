@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use arrow::array::{AsArray, RecordBatch};
-use arrow::datatypes::{Field, Fields, Schema, SchemaRef};
+use arrow::datatypes::{DataType, Field, Fields, Schema, SchemaRef};
 use datafusion::catalog::{Session, TableProvider};
 use datafusion::common::stats::Precision;
 use datafusion::common::{DFSchema, Statistics};
@@ -116,10 +116,19 @@ impl FileTable {
         columns.into_values().collect()
     }
 
-    /// The same with a last column about each row's file: `_metadata` if it is a struct, or else the URL.
+    /// Whether its first column has the lines of text files.
+    pub(crate) fn is_text(&self) -> bool {
+        self.scan.format == Format::Text
+    }
+
+    /// The same with a last column: `_metadata` if it is a struct, the bytes of each line if it is binary, or else the URL.
     pub(crate) fn with_file_column(&self, field: Field) -> Self {
         let mut table = self.clone();
-        table.scan.sources.push(if field.data_type().is_nested() { ColumnSource::Metadata } else { ColumnSource::Url });
+        table.scan.sources.push(match field.data_type() {
+            DataType::Struct(_) => ColumnSource::Metadata,
+            DataType::BinaryView => ColumnSource::LineBytes,
+            _ => ColumnSource::Url,
+        });
         let fields: Fields = self.schema.fields().iter().cloned().chain([Arc::new(field)]).collect();
         table.schema = Arc::new(Schema::new(fields));
         table

@@ -1,14 +1,19 @@
 //! Files of text as lines, as Hadoop divides them. Edge.
 
+use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use arrow::array::{ArrayRef, AsArray, RecordBatch, StringViewArray, StringViewBuilder};
+use arrow::array::{Array as _, ArrayRef, AsArray, BinaryViewArray, RecordBatch, StringViewArray, StringViewBuilder};
+use arrow::compute::is_not_null;
+use arrow::compute::kernels::zip::zip;
+use arrow::datatypes::{DataType, SchemaRef};
 use futures::stream::{self, BoxStream, StreamExt};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_functions::records::LineEnd;
 
-use super::Options;
 use super::scan::IGNORE_CORRUPT;
+use super::{Options, rows};
 use crate::input::{self, Blocks, Input, OpenFile};
 use crate::lines::{self, Decoded, RecordDecoder, Window};
 use crate::pieces::Part;
@@ -57,7 +62,7 @@ fn is_whole(options: &Options) -> Result<bool> {
     Ok(options.flag("multiLine", false)? || options.flag("wholetext", false)?)
 }
 
-/// The lines of a piece as one column, or the whole file as one row.
+/// The lines of a piece as batches of [`line_batch`], or the whole file as one row.
 pub(super) async fn read_lines(file: OpenFile, part: &Part, options: &Options) -> Result<Batches> {
     let line_end = if is_whole(options)? { LineEnd::EndOfFile } else { LineEnd::new(options)? };
     decode(file, part, options, LineDecoder { line_end, cursor: Cursor::default() }).await
@@ -67,6 +72,41 @@ pub(super) async fn read_lines(file: OpenFile, part: &Part, options: &Options) -
 pub(super) fn lines_in(batch: &RecordBatch) -> Result<&StringViewArray> {
     let lines = batch.columns().first().and_then(|column| column.as_string_view_opt());
     lines.ok_or_else(|| EngineError::internal("lines are no strings"))
+}
+
+/// The lines as strings. If some are not UTF-8, a second column has the bytes of these.
+pub(super) fn line_batch<'a>(lines: impl Iterator<Item = &'a [u8]>) -> Result<RecordBatch> {
+    let (mut strings, mut invalid) = (StringViewBuilder::new(), BTreeMap::new());
+    for (row, line) in lines.enumerate() {
+        let string = String::from_utf8_lossy(line);
+        if matches!(string, Cow::Owned(_)) {
+            invalid.insert(row, line);
+        }
+        strings.append_value(string);
+    }
+    let strings: ArrayRef = Arc::new(strings.finish());
+    let bytes = || (0..strings.len()).map(|row| invalid.get(&row).copied()).collect::<BinaryViewArray>();
+    let bytes = (!invalid.is_empty()).then(|| ("invalid", Arc::new(bytes()) as ArrayRef));
+    Ok(RecordBatch::try_from_iter(std::iter::once(("value", strings)).chain(bytes))?)
+}
+
+/// Whether a line of such a batch is UTF-8 in its file.
+pub(super) fn is_utf8(batch: &RecordBatch, row: usize) -> bool {
+    batch.columns().get(1).is_none_or(|invalid| invalid.is_null(row))
+}
+
+/// Such a batch with the columns of a scan, of which a binary one has the bytes of the lines.
+pub(super) fn text_rows(batch: &RecordBatch, output: &SchemaRef) -> Result<RecordBatch> {
+    let (lines, mut columns) = (lines_in(batch)?, Vec::new());
+    for field in output.fields() {
+        let bytes = || lines.clone().to_binary_view();
+        columns.push(match (field.data_type(), batch.columns().get(1)) {
+            (DataType::BinaryView, Some(invalid)) => zip(&is_not_null(invalid)?, invalid, &bytes())?,
+            (DataType::BinaryView, None) => Arc::new(bytes()),
+            _ => Arc::new(lines.clone()),
+        });
+    }
+    rows::batch(output, columns, batch.num_rows())
 }
 
 /// Feeds a decoder with a piece. A file that must be decompressed or converted is read whole with its first piece.
@@ -101,16 +141,15 @@ struct LineDecoder {
 
 impl RecordDecoder for LineDecoder {
     fn decode(&mut self, window: Window<'_>, _: &Place<'_>) -> Result<Decoded> {
-        let mut lines = StringViewBuilder::new();
+        let mut lines = Vec::new();
         self.cursor.rewind(&window);
         for _ in 0..BATCH_ROWS {
             let Some(rest) = self.cursor.rest(&window) else { break };
             let Some((end, next)) = self.line_end.first_line(rest, window.is_last) else { break };
-            lines.append_value(String::from_utf8_lossy(rest.get(..end).unwrap_or_default()));
+            lines.push(rest.get(..end).unwrap_or_default());
             self.cursor.advance(&window, next);
         }
-        let lines: ArrayRef = Arc::new(lines.finish());
-        let batch = Some(RecordBatch::try_from_iter([("value", lines)])?);
+        let batch = Some(line_batch(lines.into_iter())?);
         Ok(Decoded { consumed: self.cursor.at, batch, reached_end: self.cursor.is_past_piece(&window) })
     }
 }

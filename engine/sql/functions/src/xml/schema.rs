@@ -111,7 +111,10 @@ fn common(left: DataType, right: DataType) -> DataType {
             DataType::new_list(common(item.data_type().clone(), one), true)
         }
         (DataType::Date32, time @ DataType::Timestamp(..)) | (time @ DataType::Timestamp(..), DataType::Date32) => time,
-        (DataType::Struct(left), right) | (right, DataType::Struct(left)) => {
+        // Beside a plain text, only an element that has had a text stays a struct.
+        (DataType::Struct(left), right) | (right, DataType::Struct(left))
+            if right.is_nested() || left.find(TEXT).is_some() =>
+        {
             let right = fields(right);
             let mut fields: BTreeMap<&String, DataType> = BTreeMap::new();
             for field in left.iter().chain(right.iter()) {

@@ -11,7 +11,7 @@ use crate::input::OpenFile;
 use crate::pieces::Part;
 use crate::spark::inference::SchemaInference;
 use crate::spark::listing::ListedFile;
-use crate::spark::{Options, rows, text, types};
+use crate::spark::{Options, rows, types};
 
 pub(in crate::spark) async fn schema(
     files: &[ListedFile],
@@ -28,7 +28,10 @@ pub(in crate::spark) async fn piece_type(file: OpenFile, part: Part, options: Op
     let mut inferred = InferredType::default();
     let mut batches = super::records::read_records(file, &part, &options).await?;
     while let Some(batch) = batches.try_next().await? {
-        match (inference.add_records(&mut inferred, text::lines_in(&batch)?.iter().flatten()), rows::mode(&options)) {
+        let records = || super::records::records_in(&batch, options.is_lenient());
+        let parsed = records()?.filter_map(|(record, is_parsed)| is_parsed.then_some(record));
+        let unparsed = records()?.find_map(|(record, is_parsed)| (!is_parsed).then_some(record));
+        match (inference.add_records(&mut inferred, parsed).or(unparsed), rows::mode(&options)) {
             (None, _) | (_, ParseMode::Drop) => {}
             (Some(record), ParseMode::FailFast) => return Err(rows::malformed_record(&name, record)),
             (Some(_), ParseMode::Permissive) => {

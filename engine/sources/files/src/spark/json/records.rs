@@ -1,8 +1,6 @@
 //! The records of a JSON file: its lines, or with `multiLine` the whole document. Edge.
 
-use std::sync::Arc;
-
-use arrow::array::{ArrayRef, RecordBatch, StringViewArray};
+use arrow::array::RecordBatch;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_proto::ErrorClass;
 
@@ -17,12 +15,21 @@ use crate::text::{Place, mark_length};
 /// A longer array is read element by element, so that memory does not grow with it.
 const MAX_ARRAY_BYTES: usize = 32 << 20;
 
-/// The records of a piece as one column of strings.
+/// The records of a piece as batches of [`text::line_batch`].
 pub(in crate::spark) async fn read_records(file: OpenFile, part: &Part, options: &Options) -> Result<Batches> {
     if !options.flag("multiLine", false)? {
         return text::read_lines(file, part, options).await;
     }
     text::decode(file, part, options, DocumentDecoder { elements: None }).await
+}
+
+/// Each record of such a batch, and whether it is parsed. One that is not UTF-8 is corrupt, unless the options are lenient.
+pub(in crate::spark) fn records_in(
+    batch: &RecordBatch,
+    is_lenient: bool,
+) -> Result<impl Iterator<Item = (&str, bool)>> {
+    let records = text::lines_in(batch)?.iter().enumerate();
+    Ok(records.filter_map(move |(row, record)| Some((record?, is_lenient || text::is_utf8(batch, row)))))
 }
 
 struct DocumentDecoder {
@@ -47,8 +54,7 @@ impl RecordDecoder for DocumentDecoder {
             None if window.is_last => (vec![rest], window.bytes.len()),
             None => (Vec::new(), 0),
         };
-        let records = records.into_iter().filter(|record| !record.is_empty()).map(String::from_utf8_lossy);
-        let column: ArrayRef = Arc::new(StringViewArray::from_iter_values(records));
-        Ok(Decoded { consumed, batch: Some(RecordBatch::try_from_iter([("value", column)])?), reached_end: false })
+        let batch = text::line_batch(records.into_iter().filter(|record| !record.is_empty()))?;
+        Ok(Decoded { consumed, batch: Some(batch), reached_end: false })
     }
 }
