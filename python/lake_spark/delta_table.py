@@ -11,7 +11,7 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
-from pyspark.errors import UnsupportedOperationException
+from pyspark.errors import AnalysisException, UnsupportedOperationException
 from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.connect.plan import Limit, LogicalPlan, SubqueryAlias
 from pyspark.sql.connect.types import pyspark_types_to_proto_types
@@ -21,7 +21,7 @@ from lake_spark import wire
 from lake_spark.delta_builders import CreateMode, DeltaMergeBuilder, DeltaOptimizeBuilder, DeltaTableBuilder
 from lake_spark.delta_messages import (Command, DeltaPlan, Fields, Relation, assignments, checked, execute, expression,
                                        optional_condition, send_command, to_frame)
-from lake_spark.errors import Substitute
+from lake_spark.errors import Substitute, restate_missing_table
 from lake_spark.session import SparkSession
 from lake_spark.settings import absolute_path, is_for_store
 
@@ -57,7 +57,11 @@ class DeltaTable(Substitute, ClassicTable):  # type: ignore[misc]
         self._plan = plan or DeltaPlan(Relation.SCAN, {1: table})
         if plan is None:
             # Programs catch the error of a missing table here, and create it.
-            _ = self.toDF().schema
+            try:
+                _ = self.toDF().schema
+            except AnalysisException as error:
+                restate_missing_table(error, "DELTA_MISSING_DELTA_TABLE", "42P01", "this is not a Delta table")
+                raise
 
     @classmethod
     @entry_point

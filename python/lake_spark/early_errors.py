@@ -14,7 +14,9 @@ from collections.abc import Callable
 from types import FrameType
 from typing import Any
 
-from pyspark.errors import AnalysisException, PySparkException
+import pyspark
+from pyspark.errors import AnalysisException, ParseException, PySparkException
+from pyspark.sql.connect import functions
 from pyspark.sql.connect.column import Column
 from pyspark.sql.connect.dataframe import DataFrame, DataFrameNaFunctions
 from pyspark.sql.connect.group import GroupedData
@@ -40,6 +42,24 @@ def install(session_class: type) -> None:
             setattr(owner, name, checking(getattr(owner, name), session_class))
     if outer := vars(Column).get("outer"):
         setattr(Column, "outer", lambda column: note_outer(outer(column)))  # noqa: B010
+    if pyspark.__version__.startswith("3."):
+        vars(functions)["expr"] = parsing(functions.expr, session_class)
+
+
+def parsing(expr: Callable[[str], Column], session_class: Any) -> Callable[[str], Column]:
+    """Spark 3 parses the text of `F.expr` at the call, by which programs check the rules in their settings."""
+    @functools.wraps(expr)
+    def call(str: str) -> Column:
+        column, session = expr(str), session_class.getActiveSession()
+        if isinstance(session, session_class) and awaits_error(sys._getframe(1)):
+            try:
+                _ = session.range(0).select(column).schema
+            except PySparkException as error:
+                if isinstance(error, ParseException) and not f"{error}".startswith("[UNSUPPORTED_FEATURE]"):
+                    raise
+        return column
+
+    return call
 
 
 def note_outer(column: Column) -> Column:

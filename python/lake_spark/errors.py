@@ -5,11 +5,16 @@ import functools
 import sys
 from typing import Any, ClassVar
 
+import pyspark
 from py4j.protocol import Py4JJavaError
-from pyspark.errors import PySparkNotImplementedError
+from pyspark.errors import AnalysisException, PySparkNotImplementedError
 
 # Classic PySpark has no class of its own for these, and raises Py4JJavaError.
 UNCLASSIFIED = ("SparkConnectGrpcException", "SparkException", "UnknownException")
+# By their conditions, the classes of Java for which that also holds, though Connect has a class.
+INVARIANT_VIOLATION = "org.apache.spark.sql.delta.schema.DeltaInvariantViolationException"
+JAVA_CLASSES = {"DELTA_NOT_NULL_CONSTRAINT_VIOLATED": INVARIANT_VIOLATION, "DELTA_VIOLATE_CONSTRAINT_WITH_VALUES": INVARIANT_VIOLATION,
+                **({"USER_RAISED_EXCEPTION": "org.apache.spark.SparkException"} if pyspark.__version__.startswith("3.") else {})}
 
 
 class UnsupportedError(PySparkNotImplementedError):
@@ -82,15 +87,15 @@ class JavaError(Py4JJavaError):  # type: ignore[misc]
         return str(self.java_exception)
 
 
-def add_classic_class(error: Exception, java_classes: list[str]) -> None:
+def add_classic_class(error: Exception, java_classes: list[str], condition: str) -> None:
     """Makes an error of the Connect client also what classic PySpark raises for these classes of Java, most specific first."""
     kind, message = type(error), str(error)
     vars(error).setdefault("desc", message)
     conflicts = [name.rpartition(".")[2] for name in java_classes if name.startswith("io.delta.exceptions.")]
     classic = getattr(sys.modules.get("delta.exceptions"), conflicts[0], None) if conflicts else None
-    if classic is None and kind.__name__ in UNCLASSIFIED:
-        classic = Py4JJavaError
-        vars(error).update(errmsg=message, java_exception=Throwable([*java_classes, "org.apache.spark.SparkException"][0], message))
+    if classic is None and (kind.__name__ in UNCLASSIFIED or condition in JAVA_CLASSES):
+        classic, java_class = Py4JJavaError, JAVA_CLASSES.get(condition) or [*java_classes, "org.apache.spark.SparkException"][0]
+        vars(error).update(errmsg=message, java_exception=Throwable(java_class, message))
     if classic is not None and not isinstance(error, classic):
         members = {"__module__": kind.__module__, "__str__": lambda _: message, "__reduce__": lambda _: (kind, (message,))}
         error.__class__ = type([*conflicts, kind.__name__][0], (kind, classic), members)
@@ -106,3 +111,16 @@ def add_condition(error: Exception, metadata: dict[str, str]) -> None:
     if message != str(error):
         vars(error)["message"] = message
     vars(error).update(getErrorClass=functools.partial(str, condition), getSqlState=functools.partial(str, metadata["sqlState"]))
+
+
+def restate_missing_table(error: Exception, condition: str, state: str, words: str) -> None:
+    """The gateway has one condition for a missing table, and Delta Lake one for each call. Programs look for it or for its `words`, and
+    then create the table. The message keeps the gateway's own."""
+    cause = vars(error).setdefault("_gateway_message", str(error))
+    if not cause.startswith("[TABLE_OR_VIEW_NOT_FOUND]"):
+        return
+    kind, message = type(error), f"[{condition}] {words}: {cause}"
+    answers = {"getErrorClass": condition, "getCondition": condition, "getSqlState": state, "getMessage": message}
+    vars(error).update({name: functools.partial(str, answer) for name, answer in answers.items()}, desc=message)
+    error.__class__ = type(kind.__name__, (kind,), {"__module__": kind.__module__, "__str__": lambda _: message,
+                                                    "__reduce__": lambda _: (AnalysisException, (message,))})

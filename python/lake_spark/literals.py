@@ -11,11 +11,14 @@ from typing import Any
 
 import pyspark
 from pyspark.sql.connect.expressions import LiteralExpression
-from pyspark.sql.types import ArrayType, DataType, DecimalType, StringType, StructType
+from pyspark.sql.types import ArrayType, BooleanType, DataType, DecimalType, DoubleType, LongType, MapType, StringType, StructType
 
 MAX_PRECISION = 38
 # More digits than any rounded value of a column has.
 HALF_UP = decimal.Context(80, decimal.ROUND_HALF_UP)
+# Of the types that are inferred.
+PYTHON_TYPES: dict[type, type] = {BooleanType: bool, LongType: int, DoubleType: float, DecimalType: decimal.Decimal, ArrayType: list, MapType: dict}
+BUILT_IN_TYPES = {*PYTHON_TYPES.values(), str}
 
 
 def install() -> None:
@@ -63,7 +66,21 @@ def preparation(kind: DataType) -> Callable[[Any], Any] | None:
         return lambda value: list(value) if isinstance(value, tuple) else value
     if isinstance(kind, StringType) and pyspark.__version__.startswith("3."):
         return lambda value: java_text(value) if isinstance(value, (float, list, dict)) else value
+    if isinstance(kind, MapType) and pyspark.__version__.startswith("3."):
+        return functools.partial(conformed, kind)
     return None
+
+
+def conformed(kind: DataType, value: Any) -> Any:
+    """Spark 3 infers a map's type from its first value, and makes NULL of values of other types. Arrow would cut 2.5 to 2."""
+    own = PYTHON_TYPES.get(type(kind))
+    if own is not None and type(value) in BUILT_IN_TYPES and type(value) is not own:
+        return None
+    if isinstance(kind, MapType) and isinstance(value, dict):
+        return {key: conformed(kind.valueType, item) for key, item in value.items()}
+    if isinstance(kind, ArrayType) and isinstance(value, list):
+        return [conformed(kind.elementType, item) for item in value]
+    return value
 
 
 def java_text(value: Any) -> str:

@@ -217,7 +217,7 @@ class SparkSession(ConnectSession):
             try:
                 return super().createDataFrame(data, schema)
             except (PySparkTypeError, PySparkValueError, pyarrow.ArrowException):
-                if (self._client.chosen.get(ARROW_FALLBACK) or "true").lower() != "true":
+                if (self.conf.get(ARROW_FALLBACK) or "true").lower() != "true":
                     raise
         if isinstance(data, pandas.DataFrame):
             schema = schema or [str(name) for name in data.columns]

@@ -86,9 +86,18 @@ impl Settings {
     pub(super) fn get(&self, key: &str) -> Option<&str> {
         match self.own.get(key) {
             Some(value) => Some(value.as_str()),
+            None if let Some(name @ ("enabled" | "fallback.enabled")) =
+                key.strip_prefix("spark.sql.execution.arrow.pyspark.")
+                && let Some(under_old_name) = self.own.get(&format!("spark.sql.execution.arrow.{name}")) =>
+            {
+                Some(under_old_name)
+            }
             None if let Some((_, value)) = self.spark_3_defaults().find(|(known, _)| *known == key) => Some(value),
             None if key == JOINED_STRINGS && self.is_before_4_1 => Some("true"),
             None if key == "spark.sql.execution.pythonUDF.arrow.enabled" && self.is_before_4_2 => Some("false"),
+            None if key == "spark.sql.execution.pythonUDTF.arrow.enabled" && self.is_private && !self.is_before_4_2 => {
+                Some("true")
+            }
             None if key == "spark.sql.sources.default" && self.is_private => Some("parquet"),
             None if key == "spark.sql.execution.arrow.pyspark.enabled" && self.is_private && self.is_before_4_2 => {
                 Some("false")

@@ -2,6 +2,7 @@
 
 These tests pass on Spark 3.5 and 4.2, too.
 """
+import datetime
 import json
 import os
 from decimal import Decimal
@@ -11,10 +12,14 @@ import pandas
 import pyarrow
 import pyspark
 import pytest
+from delta.tables import DeltaTable
+from py4j.protocol import Py4JJavaError
 from pyspark.sql import Row
 from pyspark.sql import functions as F
 from pyspark.sql.types import ArrayType, DecimalType, IntegerType, MapType, StringType, StructField, StructType
 from pyspark.sql.udf import UserDefinedFunction
+
+IS_SPARK_3 = pyspark.__version__.startswith("3.")
 
 
 def test_decimals_from_python_are_rounded_half_up_also_within_other_values(spark):
@@ -200,6 +205,75 @@ def test_an_error_has_its_condition(spark, tmp_path):
         spark.read.parquet(str(tmp_path / "missing"))
     assert (failure.value.getErrorClass(), failure.value.getSqlState()) == ("PATH_NOT_FOUND", "42K03")
     assert str(failure.value).count("PATH_NOT_FOUND") == 1
+
+
+def test_a_missing_delta_table_has_the_condition_of_the_call(spark, tmp_path):
+    path = str(tmp_path / "missing")
+    for call, condition, words in ((lambda: spark.read.format("delta").load(path), "PATH_NOT_FOUND", "Path does not exist"),
+                                   (lambda: DeltaTable.forPath(spark, path), "DELTA_MISSING_DELTA_TABLE", "is not a Delta table"),
+                                   (lambda: DeltaTable.forName(spark, "missing"), "DELTA_MISSING_DELTA_TABLE", "is not a Delta table"),
+                                   (lambda: spark.table("missing"), "TABLE_OR_VIEW_NOT_FOUND", "missing")):
+        with pytest.raises(pyspark.errors.AnalysisException, match=rf"^\[{condition}\].*{words}") as failure:
+            call()
+        assert failure.value.getErrorClass() == condition
+
+
+def test_a_violated_constraint_is_an_error_of_java(spark, tmp_path):
+    spark.sql(f"CREATE TABLE delta.`{tmp_path}/t` (id INT NOT NULL) USING delta")
+    with pytest.raises(Py4JJavaError) as failure:
+        spark.sql("SELECT CAST(NULL AS INT) AS id").write.format("delta").mode("append").save(f"{tmp_path}/t")
+    assert "DeltaInvariantViolationException" in str(failure.value.java_exception)
+    with pytest.raises(Py4JJavaError if IS_SPARK_3 else pyspark.errors.SparkRuntimeException, match="no such order"):
+        spark.range(1).select(F.raise_error("no such order")).collect()
+
+
+def test_an_expression_is_parsed_where_spark_does(spark):
+    def is_valid(rule):
+        try:
+            F.expr(rule)
+        except pyspark.errors.ParseException:
+            return False
+        return True
+
+    assert [is_valid("absent > 0"), is_valid("a b c")] == [True, not IS_SPARK_3]
+
+
+def test_the_values_of_a_dict_have_one_type(spark):
+    rows = [{"m": {"id": 1, "price": 2.5, "name": "pen", "is_new": True}}, {"m": {"id": 2}}]
+    if IS_SPARK_3:
+        assert spark.createDataFrame(rows).first().m == {"id": 1, "price": None, "name": None, "is_new": None}
+        assert spark.createDataFrame([{"m": {"a": [1], "b": [2.5]}}]).first().m == {"a": [1], "b": [None]}
+    else:
+        with pytest.raises(TypeError):
+            spark.createDataFrame(rows)
+
+
+def test_pandas_functions_get_microseconds_in_spark_3(spark):
+    frame = spark.sql(f"SELECT TIMESTAMP '{9999 if IS_SPARK_3 else 2026}-12-31 00:00:00' AS valid_to")
+    unit = F.pandas_udf(lambda times: times.map(lambda _: str(times.dtype)), "string")
+    assert frame.select(unit("valid_to")).first()[0] == ("datetime64[us]" if IS_SPARK_3 else "datetime64[ns]")
+    assert frame.mapInPandas(lambda parts: parts, frame.schema).first()[0].date() > datetime.date(2026, 12, 29)
+
+
+def test_the_lines_of_a_text_file_keep_their_bytes(spark, tmp_path):
+    (tmp_path / "day=1").mkdir()
+    (tmp_path / "day=1/names.txt").write_bytes(b"M\xfcller\nM\xf6ller\n\nplain\n")
+    lines = spark.read.text(str(tmp_path)).select("day", F.col("value").alias("line")).where("line <> ''")
+    names = lines.select(F.decode("line", "ISO-8859-1").alias("name"), F.length(F.col("line").cast("binary")), "day")
+    assert sorted(names.collect()) == [("Möller", 6, 1), ("Müller", 6, 1), ("plain", 5, 1)]
+    assert sorted(row.name for row in names.union(names).collect()) == ["Möller", "Möller", "Müller", "Müller", "plain", "plain"]
+    assert lines.where("decode(line, 'ISO-8859-1') = 'Möller'").collect() == [(1, "M\ufffdller")]
+    changed = lines.where("line = 'plain'").withColumn("line", F.upper("line")).withColumn("file", F.input_file_name())
+    assert changed.select(F.col("line").cast("binary")).first()[0] == b"PLAIN"
+    whole = spark.read.text(str(tmp_path), wholetext=True).select(F.decode("value", "ISO-8859-1"), F.input_file_name()).first()
+    assert whole[0].startswith("Müller\nMöller") and whole[1].endswith("names.txt")
+
+
+def test_the_old_names_of_arrow_settings_hold_for_the_new_ones(spark):
+    for value in ("true", "false"):
+        for name in ("enabled", "fallback.enabled"):
+            spark.conf.set(f"spark.sql.execution.arrow.{name}", value)
+            assert spark.conf.get(f"spark.sql.execution.arrow.pyspark.{name}") == value
 
 
 def test_years_and_months_are_a_number_of_months_in_spark_3_and_on_request(spark, monkeypatch):

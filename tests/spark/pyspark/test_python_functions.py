@@ -93,6 +93,14 @@ def test_each_partition_of_a_table_has_an_instance(spark):
     assert rows(Same(frame.asTable())) == rows(frame.select("n"))
 
 
+def test_table_functions_convert_by_arrow_unless_they_say_otherwise(spark):
+    class Seven:
+        def eval(self):
+            yield (7,)
+
+    assert [F.udtf(Seven, returnType="n double", useArrow=choice)().first().n for choice in (None, False)] == [7.0, None]
+
+
 def test_a_data_frame_keeps_what_analyze_has_said(spark, tmp_path):
     header = tmp_path / "header"
 

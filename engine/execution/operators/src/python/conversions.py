@@ -12,6 +12,7 @@ from typing import Any
 
 import pandas as pd
 import pyarrow as pa
+import pyspark
 from pyspark import cloudpickle
 from pyspark.errors import PySparkRuntimeError, PySparkTypeError, PySparkValueError
 from pyspark.errors.error_classes import ERROR_CLASSES_MAP
@@ -123,8 +124,10 @@ class Pandas:
         return pd.concat(columns, axis=1) if columns else pd.DataFrame(index=range(rows.num_rows))
 
     def series(self, column: pa.Array, name: str) -> pd.Series:
-        found = column.to_pandas(coerce_temporal_nanoseconds=True)
-        if pa.types.is_timestamp(column.type) and column.type.tz:
+        has_zone = pa.types.is_timestamp(column.type) and bool(column.type.tz)
+        # Spark 3 leaves these in microseconds, which hold the year 9999.
+        found = column.to_pandas(coerce_temporal_nanoseconds=not (has_zone and pyspark.__version__.startswith("3.")))
+        if has_zone:
             found = found.dt.tz_convert(self.zone).dt.tz_localize(None)
         elif needs_converter(column.type):
             found = _create_converter_to_pandas(pandas_type(column.type), timezone=self.zone, struct_in_pandas="dict")(found)
