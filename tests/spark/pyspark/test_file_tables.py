@@ -129,6 +129,14 @@ def test_partition_columns_come_last_unless_the_format_is_delta(spark):
         assert (table.columns, rows(table)) == (["n", "day"], [(2, 1)])
     spark.sql("CREATE TABLE e (day INT, n INT) USING delta PARTITIONED BY (day)")
     assert spark.table("e").columns == ["day", "n"]
+    for name in "abcde":
+        spark.sql(f"ALTER TABLE {name} ADD COLUMNS (x INT, y INT)")
+        assert spark.table(name).columns == (["day", "n", "x", "y"] if name == "e" else ["n", "x", "y", "day"])
+    spark.sql("INSERT INTO c VALUES (3, 4, 5, 2026)")
+    assert spark.table("c").where("day = 2026").collect() == [(3, 4, 5, 2026)]
+    spark.sql("CREATE OR REPLACE TABLE c (n INT, day INT) USING delta PARTITIONED BY (day)")
+    spark.sql("ALTER TABLE c ADD COLUMN x INT")
+    assert spark.table("c").columns == ["n", "day", "x"]
 
 
 def test_a_delta_table_is_read_only_with_its_own_schema(spark):

@@ -306,7 +306,11 @@ fn apply(alteration: &Alteration, definition: &mut TableDefinition, added: &Sche
         Alteration::AddColumns(columns) => {
             for (column, field) in columns.iter().zip(added.fields()) {
                 let field = field.as_ref().clone().with_name(&column.name);
-                definition.add_column(&column.parent, field, column.position.as_ref().map(delta_position).as_ref())?;
+                let position = match &column.position {
+                    None if column.parent.is_empty() => writes::partition_columns::default_position(definition)?,
+                    position => position.as_ref().map(delta_position),
+                };
+                definition.add_column(&column.parent, field, position.as_ref())?;
                 describe_column(column, definition)?;
             }
         }

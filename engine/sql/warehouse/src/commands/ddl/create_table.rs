@@ -70,7 +70,8 @@ pub(crate) async fn create_table(
         Some(model) => placement.sight.open(&session.warehouse.tables, model).await?,
         None => None,
     };
-    if mode != CreateMode::OrReplace && has_partitions_last(session, name, clauses) {
+    let are_partitions_last = mode != CreateMode::OrReplace && has_partitions_last(session, name, clauses);
+    if are_partitions_last {
         (planned.plan, arranged.columns) =
             partition_columns::move_last(planned.plan, &clauses.columns, &clauses.partition_by)?;
     }
@@ -105,6 +106,7 @@ pub(crate) async fn create_table(
         (Some(_), Some(_)) => return Err(refused("LIKE replaces no table: DROP TABLE first")),
         (None, _) => define_table(session, &columns, clauses, found.as_ref())?,
     };
+    partition_columns::record_order(&mut definition, are_partitions_last);
     Box::pin(copy_columns(&session.warehouse, &placement.sight, clauses, &mut definition)).await?;
     if has_query {
         sensitive::mark(&mut definition.properties, sensitive::output_columns(&planned.plan, view_plan));

@@ -21,7 +21,7 @@ use lake_engine_tables::schema_merge::{MergedSchema, Mismatch, Widening, find, n
 use lake_job::Language;
 
 use super::Writing;
-use super::partition_columns::move_last;
+use super::partition_columns::{move_last, record_order};
 use crate::commands::char_types::{fit_lengths, forget_lengths, replace_collations};
 use crate::commands::ddl::alter_table::{set_clustering, set_properties};
 use crate::commands::ddl::create_table::reset_properties;
@@ -44,13 +44,11 @@ impl Writing<'_> {
     /// The rows of `plan`. A column of untyped NULLs is left out unless the table has it, as in Delta Lake.
     pub(super) fn input(&self, plan: LogicalPlan, write: &TableWrite, table: Option<&Snapshot>) -> Result<Input> {
         let columns = annotated(planning::columns(self.context, &plan)?.as_ref(), &plan, &[]);
-        let is_like_parquet = write.matching == Matching::LikeParquet && write.creation == Creation::InCatalog;
-        let (plan, columns) =
-            if is_like_parquet && !write.partition_by.is_empty() && self.session.warehouse.policy().follows_spark {
-                move_last::<FieldRef>(plan, columns.fields(), &write.partition_by)?
-            } else {
-                (plan, columns.fields().to_vec())
-            };
+        let (plan, columns) = if self.has_partitions_last(write) {
+            move_last::<FieldRef>(plan, columns.fields(), &write.partition_by)?
+        } else {
+            (plan, columns.fields().to_vec())
+        };
         let columns = Schema::new(columns);
         let is_void = |field: &FieldRef| {
             field.data_type().is_null()
@@ -65,6 +63,12 @@ impl Writing<'_> {
         let pairs = values(&plan).into_iter().zip(columns.fields().iter().cloned());
         let (kept, columns): (Vec<Expr>, Vec<FieldRef>) = pairs.filter(|(_, field)| !is_void(field)).unzip();
         Ok(Input { plan: LogicalPlanBuilder::from(plan).project(kept)?.build()?, columns: columns.into() })
+    }
+
+    /// Whether Spark would write a partitioned table of plain files.
+    pub(super) fn has_partitions_last(&self, write: &TableWrite) -> bool {
+        let is_like_parquet = write.matching == Matching::LikeParquet && write.creation == Creation::InCatalog;
+        is_like_parquet && !write.partition_by.is_empty() && self.session.warehouse.policy().follows_spark
     }
 
     pub(super) fn evolves(&self, write: &TableWrite) -> bool {
@@ -216,6 +220,7 @@ impl Writing<'_> {
             reset_properties(self.session, &mut definition)?;
         }
         declare(&mut definition, write)?;
+        record_order(&mut definition, self.has_partitions_last(write));
         if definition == before { Ok(table) } else { table.redefined(definition) }
     }
 

@@ -119,6 +119,7 @@ impl Writing<'_> {
         let mut definition = TableDefinition::new(&Schema::new(columns.clone()))?;
         definition.partition_by = spelled(&write.partition_by, &columns);
         declare(&mut definition, write)?;
+        super::partition_columns::record_order(&mut definition, self.has_partitions_last(write));
         Box::pin(check_folder(&self.session.warehouse.stores, &location, &definition.properties)).await?;
         sensitive::mark(&mut definition.properties, sensitive::output_columns(&plan, source_plan));
         let step = Table {
