@@ -19,7 +19,7 @@ from pyspark.sql.connect.client import SparkConnectClient
 from pyspark.sql.connect.plan import LogicalPlan
 
 from lake_spark import intervals, user_types, wire
-from lake_spark.errors import add_classic_class, add_condition, restate_missing_table
+from lake_spark.errors import add_classic_class, add_condition
 from lake_spark.failure import mark_transient
 from lake_spark.frames import site_tag
 from lake_spark.gateway import Gateway
@@ -27,8 +27,6 @@ from lake_spark.settings import is_for_store
 from lake_spark.status import StatusTracker
 
 CHANNEL_OPTIONS = [("grpc.enable_http_proxy", 0)]
-# In the message about a Delta table that is named by its path.
-MISSING_PATH = "the path does not exist or is not a Delta table"
 
 
 class Client(SparkConnectClient):
@@ -139,8 +137,6 @@ class Client(SparkConnectClient):
             metadata = error_metadata(rpc_error)
             add_classic_class(error, json.loads(metadata.get("classes", "[]")), metadata.get("errorClass", ""))
             add_condition(error, metadata)
-            if MISSING_PATH in str(error):
-                restate_missing_table(error, "PATH_NOT_FOUND", "42K03", "Path does not exist")
             if metadata.get("lakeErrorClass") == "unavailable":
                 mark_transient(error)
             raise

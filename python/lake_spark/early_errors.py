@@ -46,10 +46,10 @@ def install(session_class: type) -> None:
         vars(functions)["expr"] = parsing(functions.expr, session_class)
 
 
-def parsing(expr: Callable[[str], Column], session_class: Any) -> Callable[[str], Column]:
+def parsing(expr: Callable[[str], Any], session_class: Any) -> Callable[[str], Any]:
     """Spark 3 parses the text of `F.expr` at the call, by which programs check the rules in their settings."""
     @functools.wraps(expr)
-    def call(str: str) -> Column:
+    def call(str: str) -> Any:
         column, session = expr(str), session_class.getActiveSession()
         if isinstance(session, session_class) and awaits_error(sys._getframe(1)):
             try:

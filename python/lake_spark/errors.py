@@ -116,7 +116,7 @@ def add_condition(error: Exception, metadata: dict[str, str]) -> None:
 def restate_missing_table(error: Exception, condition: str, state: str, words: str) -> None:
     """The gateway has one condition for a missing table, and Delta Lake one for each call. Programs look for it or for its `words`, and
     then create the table. The message keeps the gateway's own."""
-    cause = vars(error).setdefault("_gateway_message", str(error))
+    cause = str(error)
     if not cause.startswith("[TABLE_OR_VIEW_NOT_FOUND]"):
         return
     kind, message = type(error), f"[{condition}] {words}: {cause}"

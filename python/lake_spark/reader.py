@@ -14,8 +14,9 @@ from pyspark.sql.connect import readwriter
 from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.types import StructType
 
+from lake_spark.errors import restate_missing_table
 from lake_spark.rdd import RDD
-from lake_spark.settings import absolute_path
+from lake_spark.settings import absolute_path, local_path
 
 # To Spark a NULL is a corrupt record without a text.
 NULL_RECORD = '{"_corrupt_record": null}'
@@ -37,8 +38,14 @@ class DataFrameReader(readwriter.DataFrameReader):
         frame = super()._df(plan)
         if defines_pipeline(self._client._client):
             return frame
-        schema = frame.schema
-        if isinstance(plan, plans.DataSource) and self._schema and (plan._format or "").lower() == "delta":
+        is_delta = isinstance(plan, plans.DataSource) and (plan._format or "").lower() == "delta"
+        try:
+            schema = frame.schema
+        except AnalysisException as error:
+            if is_delta:
+                restate_missing_path(error, plan)
+            raise
+        if is_delta and self._schema:
             self._check_declared(schema)
         return frame
 
@@ -80,6 +87,15 @@ class DataFrameReader(readwriter.DataFrameReader):
             with open(path, "w", encoding="utf-8") as file:
                 file.writelines(record + "\n" for record in records)
             return getattr(reader, kind)(path, *arguments, **options).localCheckpoint()
+
+
+def restate_missing_path(error: AnalysisException, plan: Any) -> None:
+    """Delta Lake tells a missing folder from one without a log. A store has no folders."""
+    paths = [*(plan._paths or []), *(value for key, value in plan._options.items() if key.lower() == "path")]
+    if any(os.path.exists(local_path(path) or "") for path in paths):
+        restate_missing_table(error, "DELTA_TABLE_NOT_FOUND", "42P01", "the Delta table doesn't exist")
+    else:
+        restate_missing_table(error, "PATH_NOT_FOUND", "42K03", "Path does not exist")
 
 
 def to_strings(source: Any) -> list[str | None]:

@@ -76,7 +76,7 @@ pub(super) struct Client {
     pub(super) listings: Listings,
     /// The columns that tables had when they were read, by the client's number of the step.
     pub(super) read_columns: StepCache<i64, Vec<String>>,
-    /// What `analyze()` of table functions has said, by that number and a hash of the call.
+    /// The results of `analyze()` of table functions, by that number and a hash of the call.
     pub(super) analyze_results: StepCache<(i64, u64), Arc<serde_json::Value>>,
     pub(super) session: Held<Session>,
     /// `spark.sql(…)` has a query checked, and the next call asks for its rows.

@@ -385,6 +385,7 @@ async fn sql(client: &Client, translator: &mut Translator<'_>, command: SqlComma
             });
         }
     }
+    translator.is_sql_command = true;
     Ok(Work::Query { query: translator.translate(Some(&relation)).await?, relation })
 }
 

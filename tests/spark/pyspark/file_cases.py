@@ -139,6 +139,7 @@ CASES: dict[str, Case] = {
     "json invalid bytes dropped": read("json", LATIN_JSON, "a string", mode="DROPMALFORMED"),
     "json invalid bytes failfast": read("json", LATIN_JSON, "a string", mode="FAILFAST"),
     "json invalid bytes in a document": read("json", b'{"a":\n"caf\xe9 x"}', "a string", multiLine=True),
+    "json invalid bytes with an encoding": read("json", b'[{"a":"caf\xe9 x"},\n{"a":"ok"}]', multiLine=True, encoding="UTF-8"),
     "xml text beside attributes": read("xml", '<t><r><a u="k"/></r><r><a>5</a></r></t>', rowTag="r"),
     "xml text beside elements": read("xml", "<t><r><p>t</p></r><r><p><q>1</q><q>2</q></p></r></t>", rowTag="r"),
     "xml text beside text with attributes": read("xml", '<t><r><a u="k">4</a></r><r><a>5</a></r></t>', rowTag="r"),

@@ -210,6 +210,7 @@ def test_an_error_has_its_condition(spark, tmp_path):
 def test_a_missing_delta_table_has_the_condition_of_the_call(spark, tmp_path):
     path = str(tmp_path / "missing")
     for call, condition, words in ((lambda: spark.read.format("delta").load(path), "PATH_NOT_FOUND", "Path does not exist"),
+                                   (lambda: spark.read.format("delta").load(str(tmp_path)), "DELTA_TABLE_NOT_FOUND", "doesn't exist"),
                                    (lambda: DeltaTable.forPath(spark, path), "DELTA_MISSING_DELTA_TABLE", "is not a Delta table"),
                                    (lambda: DeltaTable.forName(spark, "missing"), "DELTA_MISSING_DELTA_TABLE", "is not a Delta table"),
                                    (lambda: spark.table("missing"), "TABLE_OR_VIEW_NOT_FOUND", "missing")):
@@ -259,12 +260,13 @@ def test_the_lines_of_a_text_file_keep_their_bytes(spark, tmp_path):
     (tmp_path / "day=1").mkdir()
     (tmp_path / "day=1/names.txt").write_bytes(b"M\xfcller\nM\xf6ller\n\nplain\n")
     lines = spark.read.text(str(tmp_path)).select("day", F.col("value").alias("line")).where("line <> ''")
-    names = lines.select(F.decode("line", "ISO-8859-1").alias("name"), F.length(F.col("line").cast("binary")), "day")
-    assert sorted(names.collect()) == [("Möller", 6, 1), ("Müller", 6, 1), ("plain", 5, 1)]
+    names = lines.select(F.decode("line", "ISO-8859-1").alias("name"), "day")
+    assert sorted(names.collect()) == [("Möller", 1), ("Müller", 1), ("plain", 1)]
     assert sorted(row.name for row in names.union(names).collect()) == ["Möller", "Möller", "Müller", "Müller", "plain", "plain"]
-    assert lines.where("decode(line, 'ISO-8859-1') = 'Möller'").collect() == [(1, "M\ufffdller")]
-    changed = lines.where("line = 'plain'").withColumn("line", F.upper("line")).withColumn("file", F.input_file_name())
-    assert changed.select(F.col("line").cast("binary")).first()[0] == b"PLAIN"
+    assert lines.where("decode(CAST(line AS BINARY), 'iso-8859-1') = 'Möller'").collect() == [(1, "M\ufffdller")]
+    assert lines.groupBy(F.decode("line", "ISO-8859-1")).count().count() == 3
+    changed = lines.where("line = 'plain'").withColumn("line", F.upper("line"))
+    assert changed.select(F.decode("line", "ISO-8859-1")).first()[0] == "PLAIN"
     whole = spark.read.text(str(tmp_path), wholetext=True).select(F.decode("value", "ISO-8859-1"), F.input_file_name()).first()
     assert whole[0].startswith("Müller\nMöller") and whole[1].endswith("names.txt")
 

@@ -213,3 +213,14 @@ def test_multi_line_records_with_other_counts_of_fields_are_malformed_for_any_co
     assert (dropped.select("id").collect(), dropped.count()) == ([(1,)], 2)
     marked = spark.read.csv("rows.csv", "id int, s string, _corrupt_record string", **options)
     assert marked.where("_corrupt_record IS NULL").select("id").collect() == [(1,)]
+
+
+def test_lost_bytes_are_not_decoded(spark, tmp_path):
+    put(tmp_path, {"names": b"M\xfcller\n"})
+    with pytest.raises(PySparkException, match="right after spark.read.text"):
+        spark.read.text(str(tmp_path)).select(F.decode(F.trim("value"), "ISO-8859-1")).collect()
+
+
+def test_rows_behind_a_header_with_another_line_end_are_not_merged(spark, tmp_path):
+    put(tmp_path, {"rows": "n,s\r\n" + "1,x\n" * 10_000})
+    assert spark.read.csv(str(tmp_path), header=True, multiLine=True).where("s = 'x'").count() == 10_000

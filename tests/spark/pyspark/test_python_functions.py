@@ -119,6 +119,10 @@ def test_a_data_frame_keeps_what_analyze_has_said(spark, tmp_path):
         frames += [named(), spark.sql("SELECT * FROM named()")]
         assert [frame.columns for frame in frames[-2:]] == [[name], [name]]
     assert [frame.select("*").first().asDict() for frame in frames] == [{"a": 1}, {"a": 1}, {"b": 1}, {"b": 1}]
+    with pytest.raises(PySparkException, match="UNRESOLVED_COLUMN"):
+        spark.sql("SELECT c FROM named()")
+    header.write_text("c")
+    assert spark.sql("SELECT c FROM named()").first().c == 1
 
 
 def test_columns_have_the_capitals_and_keywords_of_their_calls(spark):

@@ -21,7 +21,7 @@ use datafusion::prelude::SessionContext;
 pub use lake_engine_base::dialect::FILE_METADATA;
 use lake_engine_base::dialect::{self, FILE_NAME};
 
-use super::line_bytes::{LINE_BYTES, mark_casts};
+use super::line_bytes::{LINE_BYTES, mark_lines};
 use super::provider::FilesProvider;
 use super::spark::{FileTable, metadata_type};
 
@@ -84,7 +84,7 @@ impl AnalyzerRule for FileNames {
     fn analyze(&self, plan: LogicalPlan, _: &ConfigOptions) -> Result<LogicalPlan> {
         let [bytes, name, metadata] = [Question::LineBytes, Question::Name, Question::Metadata]
             .map(|question| FileCall { question, tables: self.0 });
-        let read_bytes = |step| match mark_casts(step)? {
+        let read_bytes = |step| match mark_lines(step)? {
             marked if marked.transformed => answered(marked.data, bytes),
             unchanged => Ok(unchanged),
         };

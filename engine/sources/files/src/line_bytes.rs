@@ -1,14 +1,15 @@
-//! Finds the casts of a text file's lines to bytes. Pure.
+//! Finds where the lines of a text file are decoded as Latin-1. Pure.
 //!
-//! Spark's strings may hold any bytes, so programs read Latin-1 with `decode(value, 'ISO-8859-1')`. Arrow's strings are UTF-8, in which
-//! such letters are lost. So the cast reads the bytes of the file instead:
+//! Spark's strings may hold any bytes, so programs read such a file with `decode(value, 'ISO-8859-1')`. Arrow's strings are UTF-8, in
+//! which its letters are lost. So the function gets the bytes of the file instead:
 //!
 //! ```text
-//! Projection: decode(CAST(value AS Binary), …)      Projection: decode(CAST(line_bytes() AS Binary), …)
-//!   TableScan: text files                             TableScan: text files
+//! Projection: decode_latin1(value)      Projection: decode_latin1(line_bytes())
+//!   TableScan: text files                 TableScan: text files
 //! ```
 //!
-//! [`file_names`](crate::file_names) then replaces the call by a column of the scan.
+//! [`file_names`](crate::file_names) then replaces the call by a column of the scan. In any other place the function fails for a
+//! string that has lost bytes.
 
 use std::sync::Arc;
 
@@ -23,14 +24,15 @@ use lake_engine_base::dialect::STREAM_BATCH;
 
 use crate::spark::FileTable;
 
-/// The name of the call, which no query can write.
+/// The name of the call. No session has such a function.
 pub(crate) const LINE_BYTES: &str = "line_bytes";
 
-/// A step with the call in each such cast.
-pub(crate) fn mark_casts(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
+/// The step with that call in place of each line that it decodes.
+pub(crate) fn mark_lines(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
     let input = match &plan {
         LogicalPlan::Projection(step) => step.input.clone(),
         LogicalPlan::Filter(step) => step.input.clone(),
+        LogicalPlan::Aggregate(step) => step.input.clone(),
         _ => return Ok(Transformed::no(plan)),
     };
     if !reads_text(&input) {
@@ -40,9 +42,10 @@ pub(crate) fn mark_casts(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> 
     plan.map_expressions(|expression| {
         let name = names.save(&expression);
         let marked = expression.transform_up(|node| match node {
-            Expr::Cast(mut cast) if cast.field.data_type().is_binary() && is_line(&input, &cast.expr) => {
-                *cast.expr = call();
-                Ok(Transformed::yes(Expr::Cast(cast)))
+            Expr::ScalarFunction(decode)
+                if decode.name() == "spark_decode_latin1" && decode.args.iter().all(|value| is_line(&input, value)) =>
+            {
+                Ok(Transformed::yes(decode.func.call(vec![call()])))
             }
             other => Ok(Transformed::no(other)),
         })?;

@@ -7,6 +7,7 @@ use arrow::datatypes::DataType;
 use datafusion::common::exec_err;
 use datafusion::error::Result;
 use datafusion::logical_expr::ScalarUDF;
+use memchr::memmem;
 
 use super::arguments::{Kind, takes};
 use super::bytes::bytes;
@@ -33,6 +34,7 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         encoder("encode_charset_lossy", Malformed::Replace),
         decoder("decode_charset", Malformed::Fail),
         decoder("decode_charset_lossy", Malformed::Replace),
+        function("decode_latin1", takes(1, &[Kind::Any]), gives(DataType::Utf8), decode_latin1),
     ]
 }
 
@@ -66,6 +68,25 @@ fn decode(call: &Call<'_>, malformed: Malformed) -> Result<ArrayRef> {
             None if malformed == Malformed::Replace => charset.decode_lossy(values.value(row)),
             None => return exec_err!("the bytes are not valid in {name} [MALFORMED_CHARACTER_CODING]"),
         };
+        Ok(Some(()))
+    })
+}
+
+/// `decode(string, 'ISO-8859-1')`, by which programs get the letters of a file that was read as UTF-8. A plan passes the bytes of the
+/// file where it can. A string has lost them.
+fn decode_latin1(call: &Call<'_>) -> Result<ArrayRef> {
+    let (values, is_string) = (bytes(call, 0)?, call.array(0)?.data_type().is_string());
+    call.write_texts(|row, result| {
+        if values.is_null(row) {
+            return Ok(None);
+        }
+        if is_string && memmem::find(values.value(row), "\u{fffd}".as_bytes()).is_some() {
+            return exec_err!(
+                "the string has lost its bytes that are not UTF-8: call decode() right after spark.read.text(), or read the file \
+                 as csv with the option encoding [MALFORMED_CHARACTER_CODING]"
+            );
+        }
+        *result = values.value(row).iter().copied().map(char::from).collect();
         Ok(Some(()))
     })
 }

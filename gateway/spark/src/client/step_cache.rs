@@ -1,4 +1,4 @@
-//! What was found out about the steps of data frames. As in classic Spark, a step keeps its first answer. Pure, but for the clock.
+//! The results of analyzing the steps of data frames. As in classic Spark, a step keeps its first one. Pure, but for the clock.
 
 use std::collections::BTreeMap;
 use std::time::Instant;

@@ -64,6 +64,8 @@ pub(crate) struct Translator<'a> {
     registered: BTreeSet<String>,
     /// Whether the tree becomes a view or a cache.
     outlives_request: bool,
+    /// Whether the tree is the query of `spark.sql`, which has no data frame yet.
+    pub(crate) is_sql_command: bool,
     observed: Vec<Observed>,
     /// What settings may change, besides the words of the description.
     triggers: Triggers,
@@ -160,6 +162,7 @@ impl<'a> Translator<'a> {
             lent: Vec::new(),
             registered: BTreeSet::new(),
             outlives_request: false,
+            is_sql_command: false,
             observed: Vec::new(),
             triggers: Triggers::new(),
             paths: BTreeSet::new(),

@@ -255,14 +255,13 @@ impl Translator<'_> {
         if let Some(table) = table {
             self.columns(table.plan).await?.hash(&mut hasher);
         }
-        let (hash, results) = (hasher.finish(), &self.client.analyze_results);
         // `spark.sql` has its query checked under one number, and gives the data frame the next.
-        let checked = matches!(site, CallSite::Sql { .. }).then_some(plan_id.saturating_sub(1));
-        if let Some(result) = results.get((plan_id, hash)).or_else(|| results.get((checked?, hash))) {
+        let key = (plan_id.saturating_add(self.is_sql_command.into()), hasher.finish());
+        if let Some(result) = self.client.analyze_results.get(key) {
             return Ok(result);
         }
         let result = Arc::new(self.analyze(function.clone(), arguments.to_vec(), table).await?);
-        self.client.analyze_results.insert((plan_id, hash), Arc::clone(&result));
+        self.client.analyze_results.insert(key, Arc::clone(&result));
         Ok(result)
     }
 

@@ -20,7 +20,6 @@ pub(super) struct JsonRowDecoder {
     plan: RowPlan,
     /// An array of structs with the fields that are parsed.
     record_type: DataType,
-    is_lenient: bool,
 }
 
 impl JsonRowDecoder {
@@ -31,12 +30,11 @@ impl JsonRowDecoder {
             decoder: JsonDecoder::new(options, JsonOrigin::File)?,
             plan,
             record_type: DataType::new_list(row, true),
-            is_lenient: options.is_lenient(),
         })
     }
 
     pub(super) fn decode(&self, batch: &RecordBatch, file: &str) -> Result<RecordBatch> {
-        let (records, to_parse): (Vec<_>, Vec<_>) = records::records_in(batch, self.is_lenient)?
+        let (records, to_parse): (Vec<_>, Vec<_>) = records::records_in(batch)?
             .filter(|(record, _)| !self.decoder.syntax.is_blank(record))
             .map(|(record, is_parsed)| (record, is_parsed.then_some(record)))
             .unzip();

@@ -118,7 +118,7 @@ impl FileTable {
 
     /// Whether its first column has the lines of text files.
     pub(crate) fn is_text(&self) -> bool {
-        self.scan.format == Format::Text
+        self.scan.format == Format::Text && self.scan.data_columns == 1
     }
 
     /// The same with a last column: `_metadata` if it is a struct, the bytes of each line if it is binary, or else the URL.

@@ -28,7 +28,7 @@ pub(in crate::spark) async fn piece_type(file: OpenFile, part: Part, options: Op
     let mut inferred = InferredType::default();
     let mut batches = super::records::read_records(file, &part, &options).await?;
     while let Some(batch) = batches.try_next().await? {
-        let records = || super::records::records_in(&batch, options.is_lenient());
+        let records = || super::records::records_in(&batch);
         let parsed = records()?.filter_map(|(record, is_parsed)| is_parsed.then_some(record));
         let unparsed = records()?.find_map(|(record, is_parsed)| (!is_parsed).then_some(record));
         match (inference.add_records(&mut inferred, parsed).or(unparsed), rows::mode(&options)) {

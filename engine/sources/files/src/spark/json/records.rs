@@ -1,6 +1,7 @@
 //! The records of a JSON file: its lines, or with `multiLine` the whole document. Edge.
 
 use arrow::array::RecordBatch;
+use futures::StreamExt as _;
 use lake_engine_base::{EngineError, ErrorCode, Result};
 use lake_proto::ErrorClass;
 
@@ -8,8 +9,8 @@ use crate::input::OpenFile;
 use crate::json::framing::Framing;
 use crate::lines::{Decoded, RecordDecoder, Window};
 use crate::pieces::Part;
-use crate::spark::Options;
 use crate::spark::text::{self, BATCH_ROWS, Batches};
+use crate::spark::{Options, declared_encoding};
 use crate::text::{Place, mark_length};
 
 /// A longer array is read element by element, so that memory does not grow with it.
@@ -17,19 +18,22 @@ const MAX_ARRAY_BYTES: usize = 32 << 20;
 
 /// The records of a piece as batches of [`text::line_batch`].
 pub(in crate::spark) async fn read_records(file: OpenFile, part: &Part, options: &Options) -> Result<Batches> {
-    if !options.flag("multiLine", false)? {
-        return text::read_lines(file, part, options).await;
+    let is_multiline = options.flag("multiLine", false)?;
+    let batches = match is_multiline {
+        true => text::decode(file, part, options, DocumentDecoder { elements: None }).await?,
+        false => text::read_lines(file, part, options).await?,
+    };
+    // Spark replaces invalid bytes only in a document whose encoding is named.
+    if options.is_lenient() || (is_multiline && declared_encoding(options)?.is_some()) {
+        return Ok(batches.map(|batch| Ok(batch?.project(&[0])?)).boxed());
     }
-    text::decode(file, part, options, DocumentDecoder { elements: None }).await
+    Ok(batches)
 }
 
-/// Each record of such a batch, and whether it is parsed. One that is not UTF-8 is corrupt, unless the options are lenient.
-pub(in crate::spark) fn records_in(
-    batch: &RecordBatch,
-    is_lenient: bool,
-) -> Result<impl Iterator<Item = (&str, bool)>> {
+/// Each record of such a batch, and whether it is parsed. One that is not UTF-8 is corrupt.
+pub(in crate::spark) fn records_in(batch: &RecordBatch) -> Result<impl Iterator<Item = (&str, bool)>> {
     let records = text::lines_in(batch)?.iter().enumerate();
-    Ok(records.filter_map(move |(row, record)| Some((record?, is_lenient || text::is_utf8(batch, row)))))
+    Ok(records.filter_map(move |(row, record)| Some((record?, text::is_utf8(batch, row)))))
 }
 
 struct DocumentDecoder {

@@ -7,7 +7,7 @@ use memchr::memmem;
 
 use crate::records::{LineEnd, Options};
 
-/// How far behind a line feed the end of its value is searched. See [`CsvSyntax::keeps_line_feed`].
+/// How far behind a line feed the end of its record is searched. See [`CsvSyntax::keeps_line_feed`].
 const MAX_LOOKAHEAD: usize = 16 << 10;
 
 /// The characters with a meaning.
@@ -165,12 +165,12 @@ impl CsvSyntax {
         }
     }
 
-    /// Where lines end with a carriage return, Spark keeps a line feed within a value without quotes, as databases export it. But if
-    /// it sees no other end of the value, the line feed ends the record.
+    /// Where lines end with a carriage return, Spark keeps a line feed within a value without quotes, as databases export it. It even
+    /// does so if no such line end follows, and loses rows. Here the line feed then ends the record.
     fn keeps_line_feed(&self, rest: &[u8]) -> bool {
         let Some(separator) = self.separator_besides(rest) else { return false };
         let ahead = rest.get(..MAX_LOOKAHEAD).unwrap_or(rest);
-        [separator, &self.delimiter].iter().any(|end| memmem::find(ahead, end).is_some())
+        memmem::find(ahead, separator).is_some()
     }
 
     /// The file's own line end, if `rest` begins with a line feed and that is another one.

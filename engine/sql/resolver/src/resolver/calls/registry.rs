@@ -30,7 +30,7 @@ const SPECIAL_FORMS: &str =
 const INTERNAL: &str = "add_interval array_sort_by arrays_zip_named cast_interval ceil_to check_overflow \
     collated_btrim collated_contains collated_endswith collated_find_in_set collated_locate collated_ltrim \
     collated_replace collated_rtrim collated_split_part collated_startswith collated_substr_index collated_translate \
-    collation_key comparison_key converted decode_charset decode_charset_lossy divide_interval drop_field \
+    collation_key comparison_key converted decode_charset decode_charset_lossy decode_latin1 divide_interval drop_field \
     encode_charset encode_charset_lossy \
     explicit_collation fields_by_name fields_by_position file_row_index filter_numbered fit_blanks floor_to \
     from_ticks get_fields get_item get_json_objects hll_count \

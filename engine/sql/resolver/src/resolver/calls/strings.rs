@@ -53,6 +53,12 @@ impl Resolver<'_> {
             }
             ("overlay", [value, other, start]) => self.overlay(at, [value, other, start, &lit(-1_i64)]),
             ("overlay", [value, other, start, length]) => self.overlay(at, [value, other, start, length]),
+            ("decode", [value, charset])
+                if string_literal(charset).is_some_and(|name| name.eq_ignore_ascii_case(LATIN_1))
+                    && let Some(string) = self.string_behind(value)? =>
+            {
+                self.scalar_call(at, "decode_latin1", vec![string.clone()])
+            }
             ("encode" | "decode", [_, format])
                 if !matches!(string_literal(format), Some("base64" | "base64pad" | "hex")) =>
             {
@@ -103,6 +109,15 @@ impl Resolver<'_> {
                 format!("{function} of {method} is not supported, because there is no JVM: write a function of SQL"),
             )),
         }
+    }
+
+    /// The value if it is a string, or the string that it casts to bytes.
+    fn string_behind<'e>(&self, value: &'e Expr) -> Result<Option<&'e Expr>> {
+        let inner = match value {
+            Expr::Cast(cast) if cast.field.data_type().is_binary() => &cast.expr,
+            _ => value,
+        };
+        Ok(self.data_type(inner)?.is_string().then_some(inner))
     }
 
     fn are_binary(&self, values: &[Expr]) -> Result<bool> {
