@@ -296,3 +296,10 @@ def is_running(pid):
         return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
     except OSError:
         return False
+
+
+def test_workers_decode_the_bytes_of_a_text_file(spark, cluster, tmp_path):
+    (tmp_path / "names.txt").write_bytes(b"M\xfcller\nplain\n")
+    names = spark.read.text(str(tmp_path / "names.txt")).select(F.decode("value", "ISO-8859-1"), F.udf(os.getppid, "int")())
+    (worker,) = pids(cluster)
+    assert rows(names) == [("Müller", worker), ("plain", worker)]
