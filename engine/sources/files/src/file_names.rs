@@ -96,12 +96,7 @@ impl AnalyzerRule for FileNames {
 
 /// A step that reads the column in place of its calls. It gives the columns that it gave.
 fn answered(plan: LogicalPlan, call: FileCall) -> Result<Transformed<LogicalPlan>> {
-    let mut has_call = false;
-    plan.apply_expressions(|expression| {
-        has_call |= expression.exists(|node| Ok(is_call(node, call)))?;
-        Ok(TreeNodeRecursion::Continue)
-    })?;
-    if !has_call {
+    if !calls(&plan, call.function())? {
         return Ok(Transformed::no(plan));
     }
     if plan.inputs().len() != 1 {
@@ -113,7 +108,7 @@ fn answered(plan: LogicalPlan, call: FileCall) -> Result<Transformed<LogicalPlan
     let plan = plan.map_expressions(|expression| {
         let name = names.save(&expression);
         let replaced = expression.transform_up(|node| {
-            Ok(if is_call(&node, call) { Transformed::yes(column.clone()) } else { Transformed::no(node) })
+            Ok(if is_call(&node, call.function()) { Transformed::yes(column.clone()) } else { Transformed::no(node) })
         })?;
         Ok(replaced.update_data(|expression| name.restore(expression)))
     })?;
@@ -212,8 +207,18 @@ fn without_file(plan: LogicalPlan, call: FileCall) -> Result<LogicalPlan> {
     selected(columns, plan)
 }
 
-fn is_call(expression: &Expr, call: FileCall) -> bool {
-    matches!(expression, Expr::ScalarFunction(function) if function.name() == call.function())
+/// Whether the step itself calls the function.
+pub(crate) fn calls(plan: &LogicalPlan, function: &str) -> Result<bool> {
+    let mut has_call = false;
+    plan.apply_expressions(|expression| {
+        has_call |= expression.exists(|node| Ok(is_call(node, function)))?;
+        Ok(TreeNodeRecursion::Continue)
+    })?;
+    Ok(has_call)
+}
+
+fn is_call(expression: &Expr, function: &str) -> bool {
+    matches!(expression, Expr::ScalarFunction(call) if call.name() == function)
 }
 
 fn name_in(plan: &LogicalPlan, call: FileCall) -> Option<Expr> {

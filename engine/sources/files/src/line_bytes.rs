@@ -22,10 +22,12 @@ use datafusion::logical_expr::expr_rewriter::NamePreserver;
 use datafusion::logical_expr::{ColumnarValue, Expr, LogicalPlan, Volatility, create_udf};
 use lake_engine_base::dialect::STREAM_BATCH;
 
+use crate::file_names::calls;
 use crate::spark::FileTable;
 
 /// The name of the call. No session has such a function.
 pub(crate) const LINE_BYTES: &str = "line_bytes";
+const DECODE: &str = "spark_decode_latin1";
 
 /// The step with that call in place of each line that it decodes.
 pub(crate) fn mark_lines(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> {
@@ -35,7 +37,8 @@ pub(crate) fn mark_lines(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> 
         LogicalPlan::Aggregate(step) => step.input.clone(),
         _ => return Ok(Transformed::no(plan)),
     };
-    if !reads_text(&input) {
+    // The walk to the scan from every step would take quadratic time.
+    if !calls(&plan, DECODE)? || !reads_text(&input) {
         return Ok(Transformed::no(plan));
     }
     let names = NamePreserver::new(&plan);
@@ -43,7 +46,7 @@ pub(crate) fn mark_lines(plan: LogicalPlan) -> Result<Transformed<LogicalPlan>> 
         let name = names.save(&expression);
         let marked = expression.transform_up(|node| match node {
             Expr::ScalarFunction(decode)
-                if decode.name() == "spark_decode_latin1" && decode.args.iter().all(|value| is_line(&input, value)) =>
+                if decode.name() == DECODE && decode.args.iter().all(|value| is_line(&input, value)) =>
             {
                 Ok(Transformed::yes(decode.func.call(vec![call()])))
             }
