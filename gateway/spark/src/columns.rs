@@ -10,7 +10,7 @@ use lake_engine_base::field_metadata::{self, Metadata, take_child, take_children
 use lake_engine_base::ml_vector::{self, is_vector};
 use lake_engine_delta::COLUMN_METADATA;
 use lake_engine_sql::interval_units::{CALENDAR, DAY, Units, qualified_type, time_precision};
-use lake_engine_sql::variant_type;
+use lake_engine_sql::{Collation, variant_type};
 pub(super) use lake_engine_warehouse::spark::tree;
 use lake_engine_warehouse::spark::{element, spark_type};
 use lake_proto::{ErrorClass, Fault};
@@ -201,6 +201,9 @@ pub(super) fn described_with_metadata(text: &str, zone: &str) -> Result<SchemaRe
         for (path, name) in collations.as_object().into_iter().flatten() {
             let name = name.as_str().and_then(|name| name.rsplit('.').next());
             let name = name.filter(|_| path.trim_end_matches(".element") == field.name()).ok_or_else(refusal)?;
+            if Collation::parse(name).is_none() {
+                return Err(unsupported(&format!("the collation {name}"), &format!("use {}", Collation::SUPPORTED)));
+            }
             field.metadata_mut().insert(COLLATION.to_owned(), name.to_owned());
         }
         if !entries.is_empty() {

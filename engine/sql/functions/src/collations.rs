@@ -1,5 +1,7 @@
 //! Collations, and the functions that search in strings by one. Pure.
 
+mod unicode;
+
 use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
@@ -11,6 +13,7 @@ use datafusion::common::{exec_datafusion_err, exec_err};
 use datafusion::error::Result;
 use datafusion::logical_expr::ScalarUDF;
 
+use self::unicode::UnicodeOrder;
 use super::arguments::{Kind, takes};
 use super::call::Call;
 use super::function::{function, gives, gives_type_of};
@@ -18,23 +21,41 @@ use super::function::{function, gives, gives_type_of};
 /// How strings are compared. The default is `UTF8_BINARY`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Collation {
-    /// `UTF8_LCASE`
+    /// `UNICODE`: the order of ICU's root locale.
+    pub is_unicode: bool,
+    /// `UTF8_LCASE`, or `_CI`
     pub ignores_case: bool,
+    /// `_AI`
+    ignores_accents: bool,
     /// `_RTRIM`
     pub ignores_trailing_blanks: bool,
 }
 
 impl Collation {
     /// For the message about any other one.
-    pub const SUPPORTED: &str = "UTF8_BINARY or UTF8_LCASE, each also with _RTRIM";
+    pub const SUPPORTED: &str =
+        "UTF8_BINARY, UTF8_LCASE, UNICODE, UNICODE_CI, UNICODE_AI or UNICODE_CI_AI, each also with _RTRIM";
 
     /// `None` for one that is not supported.
     pub fn parse(name: &str) -> Option<Self> {
         let name = name.to_ascii_uppercase();
         let name = name.strip_prefix("SYSTEM.BUILTIN.").unwrap_or(&name);
-        let base = name.strip_suffix("_RTRIM").unwrap_or(name);
-        matches!(base, "UTF8_BINARY" | "UTF8_LCASE")
-            .then(|| Self { ignores_case: base == "UTF8_LCASE", ignores_trailing_blanks: base != name })
+        let mut words: Vec<&str> = name.split('_').collect();
+        let mut take = |wanted: &str| {
+            let position = words.iter().rposition(|word| *word == wanted).filter(|position| *position > 0);
+            position.map(|position| words.remove(position)).is_some()
+        };
+        let mut collation = Self { ignores_trailing_blanks: take("RTRIM"), ..Self::default() };
+        if name.starts_with("UNICODE") {
+            collation.is_unicode = true;
+            collation.ignores_case = !take("CS") && take("CI");
+            collation.ignores_accents = !take("AS") && take("AI");
+        }
+        match words[..] {
+            ["UNICODE"] | ["UTF8", "BINARY"] => Some(collation),
+            ["UTF8", "LCASE"] => Some(Self { ignores_case: true, ..collation }),
+            _ => None,
+        }
     }
 
     pub fn is_binary(self) -> bool {
@@ -56,16 +77,29 @@ impl Collation {
         if self.ignores_trailing_blanks { string.trim_end_matches(' ') } else { string }
     }
 
-    /// Each character by itself, so that a sigma is the same at the end of a word.
+    fn unicode(self) -> Option<UnicodeOrder> {
+        self.is_unicode
+            .then_some(UnicodeOrder { ignores_case: self.ignores_case, ignores_accents: self.ignores_accents })
+    }
+
+    /// What is the same for equal strings, and has their order.
     fn folded(self, string: &str) -> String {
+        if let Some(order) = self.unicode() {
+            return order.key(string);
+        }
         if !self.ignores_case {
             return string.to_owned();
         }
+        // Each character by itself, so that a sigma is the same at the end of a word.
         string.chars().flat_map(char::to_lowercase).map(|letter| if letter == 'ς' { 'σ' } else { letter }).collect()
     }
 
     /// All places of `part`, also those that overlap. A match has whole characters: `İ` is two in lower case.
     fn matches(self, string: &str, part: &str) -> Vec<Range<usize>> {
+        if let Some(order) = self.unicode() {
+            // An empty part is found between all characters.
+            return if part.is_empty() { Self::default().matches(string, part) } else { order.matches(string, part) };
+        }
         let (part, mut folded, mut bounds) = (self.folded(part), String::new(), vec![(0, 0)]);
         for (start, character) in string.char_indices() {
             folded.push_str(&self.folded(character.encode_utf8(&mut [0; 4])));
@@ -93,6 +127,9 @@ impl Collation {
 
     /// The characters of a string, each with the index of the one in `set` that it equals.
     fn lookup<'s>(self, mut string: &'s str, set: &str) -> Vec<(&'s str, Option<usize>)> {
+        if let Some(order) = self.unicode() {
+            return order.lookup(string, set);
+        }
         let set: Vec<String> = set.chars().map(|member| self.folded(&member.to_string())).collect();
         let mut found = Vec::new();
         while let Some(first) = string.chars().next() {
@@ -124,7 +161,13 @@ impl Collation {
 
 impl fmt::Display for Collation {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(if self.ignores_case { "UTF8_LCASE" } else { "UTF8_BINARY" })?;
+        formatter.write_str(match (self.is_unicode, self.ignores_case) {
+            (false, false) => "UTF8_BINARY",
+            (false, true) => "UTF8_LCASE",
+            (true, false) => "UNICODE",
+            (true, true) => "UNICODE_CI",
+        })?;
+        formatter.write_str(if self.ignores_accents { "_AI" } else { "" })?;
         formatter.write_str(if self.ignores_trailing_blanks { "_RTRIM" } else { "" })
     }
 }
@@ -144,7 +187,8 @@ pub(super) fn all() -> Vec<Arc<ScalarUDF>> {
         predicate("collated_endswith", |found, length| found.end == length),
         position("collated_locate", |collation, part, string, start| {
             let number = |found: &Range<usize>| string.get(..found.start).map(|before| before.chars().count() + 1);
-            let matches = collation.matches(string, collation.trimmed(part));
+            let part = collation.trimmed(part);
+            let matches = collation.matches(string, part);
             matches.iter().filter_map(number).find(|number| start > 0 && (*number >= start || part.is_empty()))
         }),
         position("collated_find_in_set", |collation, wanted, set, _| {

@@ -26,4 +26,4 @@ pub mod spark;
 pub mod spark_sql;
 pub mod trees;
 
-pub use lake_engine_functions::{interval_units, replace_statistic, unwrap_user_type, variant_type};
+pub use lake_engine_functions::{Collation, interval_units, replace_statistic, unwrap_user_type, variant_type};

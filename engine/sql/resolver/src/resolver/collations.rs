@@ -118,6 +118,12 @@ impl Resolver<'_> {
             Expr::ScalarFunction(scalar) => {
                 let (function, name) =
                     (scalar.func.clone(), scalar.func.name().trim_start_matches("spark_").to_owned());
+                // Spark has no patterns with these collations, and begins words at other places.
+                if (has_pattern(&name) || name == "initcap")
+                    && self.derive_common(scalar.args.iter())?.0.is_some_and(|collation| collation.is_unicode)
+                {
+                    return Err(self.ignores_collation(at, &name));
+                }
                 if let Some(replaced) = self.collated_scalar(&name, &mut scalar.args)? {
                     return Ok(replaced);
                 }
@@ -193,8 +199,7 @@ impl Resolver<'_> {
                 get_field(if name == "least" { least(pairs) } else { greatest(pairs) }, "c1")
             }
             _ => {
-                let has_pattern = name.starts_with("regexp_") || matches!(name, "rlike" | "split");
-                if let Some(pattern) = arguments.get_mut(1).filter(|pattern| has_pattern && **pattern != lit(""))
+                if let Some(pattern) = arguments.get_mut(1).filter(|pattern| has_pattern(name) && **pattern != lit(""))
                     && collation?.ignores_case
                 {
                     *pattern = self.collation_kernel("concat", vec![lit("(?iu)"), std::mem::take(pattern)])?;
@@ -300,6 +305,10 @@ impl Resolver<'_> {
 
 fn is_propagating(function: &str) -> bool {
     PROPAGATING.split(' ').any(|known| known == function)
+}
+
+fn has_pattern(function: &str) -> bool {
+    function.starts_with("regexp_") || matches!(function, "rlike" | "split")
 }
 
 fn is_binary(collation: Option<Collation>) -> bool {

@@ -187,7 +187,7 @@ impl Resolver<'_> {
         escape: Option<char>,
     ) -> Result<Expr> {
         let collation = self.comparing_collation([&value, &pattern])?;
-        if collation.ignores_trailing_blanks {
+        if collation.ignores_trailing_blanks || collation.is_unicode {
             return Err(self.ignores_collation(at, "LIKE"));
         }
         let ignores_case = kind == LikeKind::ILike || collation.ignores_case;
