@@ -11,6 +11,7 @@ from pyspark.errors import PySparkException
 from pyspark.sql.connect.streaming import query
 from pyspark.sql.streaming import listener as events
 
+from lake_spark import observed_metrics
 from lake_spark.stream_calls import call
 
 METHODS = {"QueryStartedEvent": "onQueryStarted", "QueryProgressEvent": "onQueryProgress", "QueryIdleEvent": "onQueryIdle",
@@ -47,9 +48,13 @@ class StreamingQueryManager(query.StreamingQueryManager):
                     self._post(item["kind"], item["event"])
 
     def _post(self, kind: str, event: dict[str, Any]) -> None:
+        metrics = observed_metrics.decode(event.get("progress", {}))
         for listener in list(self._listeners):
             try:
-                getattr(listener, METHODS[kind])(getattr(events, kind).fromJson(event))
+                sent = getattr(events, kind).fromJson(event)
+                if metrics:
+                    sent.progress.observedMetrics.update(metrics)
+                getattr(listener, METHODS[kind])(sent)
             except Exception:
                 traceback.print_exc()
 

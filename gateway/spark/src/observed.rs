@@ -67,7 +67,7 @@ pub(super) async fn send(operation: &Operation, found: Vec<ObservedMetrics>) {
 }
 
 /// The first value of a column. One that no literal can hold is sent as text.
-fn literal(column: &ArrayRef) -> Result<Bytes, EngineError> {
+pub(super) fn literal(column: &ArrayRef) -> Result<Bytes, EngineError> {
     let kind = plain(column.data_type());
     if column.logical_nulls().is_some_and(|nulls| nulls.is_null(0)) {
         return Ok(null(&kind));

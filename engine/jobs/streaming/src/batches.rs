@@ -3,9 +3,11 @@
 //! A batch's offsets are written before it runs, and its commit after its sink has it. So after a failure it comes again with the
 //! same number, input, timestamp and state. Nothing here changes before a write has succeeded, so each step may be repeated.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
+use arrow::array::RecordBatch;
 use chrono::{DateTime, Utc};
 use datafusion::catalog::TableProvider;
 use datafusion::logical_expr::LogicalPlan;
@@ -29,6 +31,8 @@ const POLICY: &str = "spark.sql.streaming.multipleWatermarkPolicy";
 pub struct StreamQuery {
     /// Its plan.
     pub query: PinnedQuery,
+    /// The name and the query of the metrics of each `observe`.
+    pub observations: Vec<(String, PinnedQuery)>,
     /// The names under which it reads its sources.
     pub source_names: Vec<String>,
     /// The same, and those of tables that are computed from these.
@@ -78,6 +82,8 @@ pub struct Output {
     pub context: SessionContext,
     /// Its columns are those of the query.
     pub plan: LogicalPlan,
+    /// The name and the one row of the metrics of each `observe`.
+    pub observed_metrics: Vec<(String, RecordBatch)>,
     /// Whether all new rows are records of topics.
     pub(crate) reads_only_records: bool,
     effects: Effects,
@@ -208,12 +214,25 @@ impl MicroBatches {
             eviction_ms: batch.offsets.head.batch_watermark_ms,
             effects: Effects { state: self.state.clone(), ..Effects::default() },
             next_table: 0,
+            observed_rows: BTreeMap::new(),
         };
         let rows = execution.run(&plan.root).await?;
+        let mut observed_metrics = Vec::new();
+        for (name, query) in &self.query.observations {
+            let (_, metrics) = Box::pin(session.resolve(query, timestamp)).await?;
+            observed_metrics.push((name.clone(), Box::pin(execution.observed_metrics(name, metrics)).await?));
+        }
         let effects = execution.effects;
         let reads_only_records =
             batch.inputs.iter().all(|input| matches!(input, Input::Records(_) | Input::Table(_, Some(0))));
-        Ok(Output { context, plan: rows, reads_only_records, effects, uses_watermark: plan.uses_watermark })
+        Ok(Output {
+            context,
+            plan: rows,
+            observed_metrics,
+            reads_only_records,
+            effects,
+            uses_watermark: plan.uses_watermark,
+        })
     }
 
     /// Notes that the sink has the batch. Gives Spark's progress of it, without the query's names and its sink.

@@ -24,6 +24,7 @@ mod watermark;
 pub use self::batch_rows::BatchRows;
 pub use self::batches::{Batch, MicroBatches, Output, StreamQuery};
 pub use self::checkpoint::{Checkpoint, MAX_OUTAGE, RETRY_PAUSE};
+pub use self::operators::check_observed_metrics;
 pub use self::options::{Options, parse_interval};
 pub use self::plan::{Marker, OutputMode, StreamPlan};
 pub use self::progress::iso_timestamp;

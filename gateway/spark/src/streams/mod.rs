@@ -2,7 +2,7 @@
 //! session. Edge.
 //!
 //! `views` has temporary views of what `spark.readStream` names. `start` makes a query, `run` is its loop,
-//! and `sinks` writes its batches. `handle` is what the session knows of it, `commands` what programs ask about it, and `calls`
+//! `sinks` writes its batches, and `observations` has their metrics. `handle` is what the session knows of it, `commands` what programs ask about it, and `calls`
 //! how `lake_spark` takes batches and events.
 //!
 //! Never here: positions, state and the checkpoint folder, which are the engine's (`lake_engine_streaming`). The streams of a
@@ -11,6 +11,7 @@
 mod calls;
 mod commands;
 mod handle;
+mod observations;
 mod run;
 mod sinks;
 mod start;

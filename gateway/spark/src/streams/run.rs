@@ -12,6 +12,7 @@ use lake_proto::{ErrorClass, Fault};
 use serde_json::json;
 
 use super::handle::Handle;
+use super::observations;
 use super::sinks::Sink;
 use crate::client::{Client, Lent};
 use crate::lending::lend;
@@ -138,9 +139,11 @@ impl Run {
             lent.push(client.lend(name, table)?);
         }
         lent.extend(Box::pin(lend(client, &self.per_batch)).await?);
-        let output = Box::pin(self.batches.execute(&client.session, &mut batch)).await?;
+        let mut output = Box::pin(self.batches.execute(&client.session, &mut batch)).await?;
+        let metrics = std::mem::take(&mut output.observed_metrics);
         let rows = Box::pin(self.sink.write(client, handle, batch.id, &output)).await?;
-        let progress = Box::pin(self.batches.commit(batch, output)).await?;
+        let mut progress = Box::pin(self.batches.commit(batch, output)).await?;
+        observations::add_to_progress(&mut progress, &metrics)?;
         let progress = handle.add_progress(progress, self.sink.progress(rows));
         client.queries.post("QueryProgressEvent", json!({"progress": progress}));
         Ok(Some(progress["numInputRows"].as_u64().unwrap_or(0)))

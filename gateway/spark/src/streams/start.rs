@@ -21,6 +21,7 @@ use serde_json::json;
 use tokio::sync::{oneshot, watch};
 
 use super::handle::{Handle, Status};
+use super::observations;
 use super::run::{Run, Trigger};
 use super::sinks::{Sink, SinkRequest};
 use crate::client::{Client, Lent};
@@ -131,6 +132,7 @@ async fn prepare(client: Arc<Client>, request: Request) -> Result<Run, Fault> {
     let (context, plan) = Box::pin(client.session.resolve(&pinned, Utc::now())).await?;
     let plan = StreamPlan::new(&context, &plan, &stream_tables, mode)?;
     Box::pin(check_mapped(&client, &per_batch, &stream_tables)).await?;
+    let observations = Box::pin(observations::pin(&client, &query.observed)).await?;
     drop(lent);
 
     let open = || async { Checkpoint::open(client.warehouse.stores(), &parse_url(&folder)?).await };
@@ -160,6 +162,7 @@ async fn prepare(client: Arc<Client>, request: Request) -> Result<Run, Fault> {
     let is_max = is_set("spark.sql.streaming.multipleWatermarkPolicy", "max");
     let query = StreamQuery {
         query: pinned,
+        observations,
         source_names: names.clone(),
         stream_tables,
         mode,
@@ -200,9 +203,6 @@ struct Lending {
 
 impl Lending {
     async fn new(client: &Client, query: &Query) -> Result<Self, Fault> {
-        if !query.observed.is_empty() {
-            return Err(unsupported("observe() of a stream", "compute the figures in foreachBatch()"));
-        }
         let (mut sources, mut names, mut per_batch) = (Vec::new(), Vec::new(), Vec::new());
         let (mut lasting, mut stream_tables) = (Vec::new(), Vec::<String>::new());
         for pair @ (name, lendable) in &query.lent {

@@ -132,7 +132,7 @@ impl Translator<'_> {
             RelType::SubqueryAlias(step) => Plan::Alias { input, name: Some(step.alias.clone()), columns: Vec::new() },
             RelType::Aggregate(step) => self.aggregate(step, frame).await?,
             RelType::Unpivot(step) => self.unpivot(step, input)?,
-            RelType::CollectMetrics(step) => return self.observe(step, frame).await.map(|()| input),
+            RelType::CollectMetrics(step) => return self.observe(step, input, frame).await.map(|()| input),
             RelType::Repartition(step) if step.shuffle() => {
                 return Ok(self.repartition(input, Scheme::RoundRobin, Some(step.num_partitions)));
             }
@@ -159,9 +159,9 @@ impl Translator<'_> {
         Ok(self.plan(plan))
     }
 
-    async fn observe(&mut self, step: &CollectMetrics, frame: &Translated) -> Result<(), Fault> {
+    async fn observe(&mut self, step: &CollectMetrics, input: PlanId, frame: &Translated) -> Result<(), Fault> {
         let items = self.expressions(&step.metrics)?;
-        let metrics = self.select(frame.plan, items);
+        let metrics = self.select(input, items);
         let (query, mut description) = (self.subtree(metrics).await?, frame.description.clone());
         self.describe_step(metrics, None, &mut description);
         self.observed.push(Observed { name: step.name.clone(), query, description });

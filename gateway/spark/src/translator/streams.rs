@@ -49,6 +49,7 @@ impl Translator<'_> {
             RelType::Deduplicate(step) if step.within_watermark() => {
                 (Marker::WithinWatermark, self.constant(Literal::Int(0)))
             }
+            RelType::CollectMetrics(step) => (Marker::Observation, self.constant(Literal::String(step.name.clone()))),
             _ => return Ok(input),
         };
         let name = self.register(Lendable::Marker(marker));

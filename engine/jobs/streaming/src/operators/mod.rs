@@ -1,15 +1,17 @@
 //! Runs the steps of a batch that remember rows, as ordinary queries over the new rows and the state. Edge.
 //!
-//! Rows that are read more than once are stored first, as those of a cache are. `deduplicate`, `aggregate` and `join` have
+//! Rows that are read more than once are stored first, as those of a cache are. `deduplicate`, `aggregate`, `join` and `observe` have
 //! their steps, `state_tables` reads and changes the state, `state_lookup` finds parts of it, and `relations` builds plans.
 
 mod aggregate;
 mod deduplicate;
 mod join;
+mod observe;
 pub(crate) mod relations;
 mod state_lookup;
 mod state_tables;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use arrow::array::{Array as _, AsArray as _, RecordBatch};
@@ -29,6 +31,7 @@ use lake_engine_base::{EngineError, Result};
 use lake_engine_warehouse::Session;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+pub use self::observe::check_observed_metrics;
 use self::relations::{filter, numbered, project, rename};
 use crate::checkpoint::Checkpoint;
 use crate::plan::{Operator, Step, Watermark, micros};
@@ -58,6 +61,8 @@ pub(crate) struct BatchExecution<'a> {
     pub(crate) effects: Effects,
     /// Steps take their tables of state in the order in which they run.
     pub(crate) next_table: usize,
+    /// The rows that have passed each `observe`, by the name of its metrics.
+    pub(crate) observed_rows: BTreeMap<String, LogicalPlan>,
 }
 
 /// Rows that were computed once.
@@ -84,6 +89,11 @@ impl BatchExecution<'_> {
                 return Ok(node.as_ref().clone().map_children(|_| Ok(Transformed::yes(input()?)))?.data);
             }
             Operator::Watermark(watermark) => return Box::pin(self.watermark(watermark, input()?)).await,
+            Operator::Observe { name, keeps_scan } => {
+                let rows = if *keeps_scan { input()? } else { Box::pin(self.store(input()?)).await?.plan };
+                self.observed_rows.insert(name.clone(), rows.clone());
+                return Ok(rows);
+            }
             Operator::Deduplicate(keys) => Box::pin(self.deduplicate(keys, input()?, step.lag_us)).await?,
             Operator::Aggregate(groups) => Box::pin(self.aggregate(groups, input()?, step.lag_us)).await?,
             Operator::Join(join) => Box::pin(self.join(join, [input()?, input()?], step.lag_us)).await?,

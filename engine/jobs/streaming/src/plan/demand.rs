@@ -37,6 +37,10 @@ impl Demand {
     /// What this demand for a node is for one of its inputs.
     pub(super) fn below(&self, plan: &LogicalPlan, index: usize) -> Result<Self> {
         let Some(input) = plan.inputs().get(index).copied() else { return Ok(Self::default()) };
+        // Spark moves no filter below observed metrics.
+        if Marker::observation(plan).is_some() {
+            return Ok(Self { conditions: Vec::new(), columns: self.columns.clone() });
+        }
         let wanted = |values: &[Expr]| {
             let pairs = values.iter().zip(plan.schema().columns()).filter(|(_, column)| self.columns.contains(column));
             Self::default().columns_and(pairs.map(|(value, _)| value))

@@ -8,7 +8,7 @@ use std::time::Duration;
 use arrow::datatypes::DataType;
 use datafusion::error::Result;
 use datafusion::logical_expr::{
-    ColumnarValue, Expr, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
+    ColumnarValue, Expr, LogicalPlan, ScalarFunctionArgs, ScalarUDF, ScalarUDFImpl, Signature, Volatility,
 };
 use datafusion::scalar::ScalarValue;
 
@@ -19,6 +19,8 @@ pub enum Marker {
     Watermark(Duration),
     /// The deduplication above it is `dropDuplicatesWithinWatermark`. The argument is any constant.
     WithinWatermark,
+    /// `observe`. The argument is the name of the metrics.
+    Observation,
 }
 
 impl Marker {
@@ -36,6 +38,13 @@ impl Marker {
         let Expr::ScalarFunction(call) = condition else { return None };
         let function: &Arc<dyn ScalarUDFImpl> = call.func.inner();
         Some((function.downcast_ref::<MarkerCall>()?.marker, call.args.first()?))
+    }
+
+    /// The name of the metrics, if the node marks observed rows.
+    pub(crate) fn observation(plan: &LogicalPlan) -> Option<&str> {
+        let LogicalPlan::Filter(filter) = plan else { return None };
+        let (Self::Observation, name) = Self::find(&filter.predicate)? else { return None };
+        name.as_literal()?.try_as_str().flatten()
     }
 }
 

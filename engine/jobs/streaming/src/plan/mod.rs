@@ -69,6 +69,11 @@ pub(crate) enum Operator {
     Aggregate(Box<Aggregation>),
     Join(Box<StreamJoin>),
     Limit(usize),
+    /// Its rows are those of the metrics with this name. `keeps_scan` is as in [`Watermark`].
+    Observe {
+        name: String,
+        keeps_scan: bool,
+    },
 }
 
 pub(crate) struct Watermark {
@@ -189,11 +194,14 @@ impl Planner<'_> {
 
     fn operator(&mut self, plan: &LogicalPlan, inputs: &[Flow], flow: &mut Flow, above: &[Expr]) -> Result<Operator> {
         let is_whole = flow.has_updates && self.mode == OutputMode::Complete;
+        if let Some(name) = Marker::observation(plan) {
+            return Ok(Operator::Observe { name: name.to_owned(), keeps_scan: self.reads_file_names });
+        }
         match plan {
             LogicalPlan::Filter(filter) => match Marker::find(&filter.predicate) {
                 Some((Marker::Watermark(delay), time)) => return self.watermark(filter, (time, delay), flow, above),
                 Some((Marker::WithinWatermark, _)) => flow.is_within_watermark = true,
-                None => {}
+                Some((Marker::Observation, _)) | None => {}
             },
             LogicalPlan::Aggregate(aggregate) => return self.aggregation(aggregate, inputs, flow),
             LogicalPlan::Join(join) => {
