@@ -188,6 +188,22 @@ def test_the_catalogue_names_the_columns_of_buckets(spark):
     spark.sql("ALTER TABLE t ADD COLUMNS (z int)")
     assert [column.isBucket for column in spark.catalog.listColumns("t")] == [True, False, False]
 
+    def buckets(name):
+        return [column.name for column in spark.catalog.listColumns(name) if column.isBucket]
+
+    spark.table("t").write.bucketBy(2, "y", "z").saveAsTable("plain")
+    assert buckets("plain") == ["y", "z"]
+    spark.table("t").write.mode("overwrite").saveAsTable("plain")
+    assert buckets("plain") == []
+    spark.sql("CREATE TABLE by_sql (x int, y int) USING parquet CLUSTERED BY (X) SORTED BY (y) INTO 2 BUCKETS")
+    assert buckets("by_sql") == ["x"]
+
+
+def test_describe_extended_has_the_properties_of_a_delta_table(spark):
+    spark.sql("CREATE TABLE t (x int) USING delta TBLPROPERTIES (team = 'sales')")
+    facts = {row.col_name: row.data_type for row in spark.sql("DESCRIBE EXTENDED t").collect()}
+    assert facts["Table Properties"] == "[delta.minReaderVersion=1,delta.minWriterVersion=2,team=sales]"
+
 
 def test_a_cached_table_keeps_its_rows_until_it_is_refreshed_or_written(spark):
     folder = Path("files").absolute()

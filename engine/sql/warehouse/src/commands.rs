@@ -3,6 +3,7 @@
 //! They are authorized before this file chooses the function.
 
 pub(crate) mod access;
+mod buckets;
 pub(crate) mod char_types;
 pub(crate) mod commit;
 pub(crate) mod copy;

@@ -42,6 +42,8 @@ pub struct CreateTable {
     pub properties: Properties,
     /// How Hive and other databases lay out files. No query of the table gives other rows without these clauses.
     pub layout_clauses: Vec<&'static str>,
+    /// The columns of `CLUSTERED BY`, which is one of them.
+    pub bucket_by: Vec<String>,
     pub source: TableSource,
 }
 

@@ -18,7 +18,7 @@ pub struct TableWrite {
     pub partition_by: Vec<String>,
     /// The same for the columns by which OPTIMIZE clusters it.
     pub cluster_by: Vec<String>,
-    /// The columns of `bucketBy`. A new table of plain files records their names.
+    /// The columns of `bucketBy`. A new or replaced table records their names.
     pub bucket_by: Vec<String>,
     /// The option `path` beside the name of a table, which is its `LOCATION`.
     pub location: Option<String>,

@@ -183,6 +183,11 @@ impl Parser<'_> {
                     if clause == "ROW FORMAT" {
                         table.format.get_or_insert_with(|| "textfile".to_owned());
                     }
+                    if clause == "CLUSTERED BY" {
+                        let start = self.next;
+                        table.bucket_by = self.items(Self::identifier).unwrap_or_default();
+                        self.next = start;
+                    }
                     self.skip_until(
                         &[CLAUSES.as_slice(), &LAYOUT_CLAUSES, &QUERY_STARTS, &["DEFAULT COLLATION"]].concat(),
                     );

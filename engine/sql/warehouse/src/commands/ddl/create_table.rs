@@ -23,6 +23,7 @@ use super::alter_table::{describe_column, set_clustering, set_properties};
 use super::locations::{Placement, not_empty};
 use super::postgres_types::{declare_modifiers, declare_types};
 use crate::Answer;
+use crate::commands::buckets;
 use crate::commands::char_types::{declare_lengths, forget_lengths, replace_collations};
 use crate::commands::ddl::like::copy_columns;
 use crate::commands::ddl::locations::{name_table, place_table};
@@ -107,6 +108,7 @@ pub(crate) async fn create_table(
         (None, _) => define_table(session, &columns, clauses, found.as_ref())?,
     };
     partition_columns::record_order(&mut definition, are_partitions_last);
+    buckets::record_in_definition(&mut definition, &clauses.bucket_by)?;
     Box::pin(copy_columns(&session.warehouse, &placement.sight, clauses, &mut definition)).await?;
     if has_query {
         sensitive::mark(&mut definition.properties, sensitive::output_columns(&planned.plan, view_plan));

@@ -19,6 +19,7 @@ use url::Url;
 
 use super::write::write_files;
 use crate::Answer;
+use crate::commands::buckets;
 use crate::commands::ddl::create_table::comment_edits;
 use crate::commands::ddl::drop::remove_folders;
 use crate::commands::ddl::locations::{check_database, not_empty, table_location};
@@ -32,9 +33,6 @@ use crate::statement::query::Query;
 use crate::statement::write::{Creation, Matching, SaveMode, TableWrite};
 use crate::warehouse::Warehouse;
 use lake_engine_tables::catalog::FileStorage;
-
-/// The key among the metadata of a table's columns that has the names of `bucketBy`, as a JSON array.
-pub(crate) const BUCKET_COLUMNS: &str = "lake.table.bucketColumns";
 
 /// `planned` has the declared columns or the query. Without it the files give the columns.
 pub(crate) async fn create_file_table(
@@ -57,7 +55,7 @@ pub(crate) async fn create_file_table(
     if has_delta_table(&session.warehouse.stores, url.as_str(), Found::Keep).await? {
         return Err(refused(&format!("'{url}' has a Delta table: write USING delta")));
     }
-    let columns = match planned {
+    let mut columns = match planned {
         Some(planned) if clauses.columns.is_empty() => {
             session.warehouse.check_persistent(name, &url)?;
             if session.warehouse.tables.has_files(&url).await? {
@@ -67,6 +65,7 @@ pub(crate) async fn create_file_table(
         }
         declared => Box::pin(discover_columns(&session.warehouse, &mut storage, declared)).await?,
     };
+    buckets::record_in_schema(&mut columns, &clauses.bucket_by);
     let mut edits = vec![catalog_edit(session, name, &storage, columns, clauses.comment.clone(), mode).await?];
     let comments = comment_edits(name, clauses, |comment| Some(comment.to_owned()));
     edits.extend(comments.into_iter().filter(|edit| matches!(edit, Edit::CommentOnColumn { .. })));
@@ -171,10 +170,7 @@ async fn replace_file_table(
     }
     let mode = if replaces { SaveMode::Overwrite } else { SaveMode::Append };
     let mut columns = Box::pin(fill_folder(session, &mut storage, planned, mode)).await?;
-    if !write.bucket_by.is_empty() {
-        let names = serde_json::Value::from(spelled(&write.bucket_by, columns.fields())).to_string();
-        Arc::make_mut(&mut columns).metadata.insert(BUCKET_COLUMNS.to_owned(), names);
-    }
+    buckets::record_in_schema(&mut columns, &write.bucket_by);
     let edit = catalog_edit(session, name, &storage, columns, None, CreateMode::OrReplace).await?;
     Box::pin(edit_catalog(session, &edit, "CREATE TABLE")).await?;
     let is_left = |old: &Url| !format!("{url}/").starts_with(&format!("{old}/"));

@@ -22,6 +22,7 @@ use lake_job::Language;
 
 use super::Writing;
 use super::partition_columns::{move_last, record_order};
+use crate::commands::buckets;
 use crate::commands::char_types::{fit_lengths, forget_lengths, replace_collations};
 use crate::commands::ddl::alter_table::{set_clustering, set_properties};
 use crate::commands::ddl::create_table::reset_properties;
@@ -221,6 +222,7 @@ impl Writing<'_> {
         }
         declare(&mut definition, write)?;
         record_order(&mut definition, self.has_partitions_last(write));
+        buckets::record_in_definition(&mut definition, &write.bucket_by)?;
         if definition == before { Ok(table) } else { table.redefined(definition) }
     }
 

@@ -21,6 +21,7 @@ use lake_proto::ErrorClass;
 use super::conform::{Input, LOSSY_CAST, declare, spelled};
 use super::{ATTEMPTS, Writing, check_name, history, is_applied};
 use crate::Answer;
+use crate::commands::buckets;
 use crate::commands::ddl::locations::{name_table, place_table};
 use crate::commands::dml::{check_not_temporary, table_writer};
 use crate::commands::file_tables::create::save_file_table;
@@ -120,6 +121,7 @@ impl Writing<'_> {
         definition.partition_by = spelled(&write.partition_by, &columns);
         declare(&mut definition, write)?;
         super::partition_columns::record_order(&mut definition, self.has_partitions_last(write));
+        buckets::record_in_definition(&mut definition, &write.bucket_by)?;
         Box::pin(check_folder(&self.session.warehouse.stores, &location, &definition.properties)).await?;
         sensitive::mark(&mut definition.properties, sensitive::output_columns(&plan, source_plan));
         let step = Table {

@@ -43,6 +43,7 @@ impl Binder<'_> {
             comment,
             properties,
             layout_clauses: ignored,
+            bucket_by,
             source,
         } = table;
         let name = self.table(&name)?;
@@ -51,6 +52,7 @@ impl Binder<'_> {
             columns,
             partition_by,
             cluster_by,
+            bucket_by,
             location,
             comment,
             must_exist,

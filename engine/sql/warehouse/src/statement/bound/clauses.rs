@@ -15,6 +15,8 @@ pub(crate) struct TableClauses {
     pub(crate) keys: Vec<UniqueKey>,
     pub(crate) partition_by: Vec<String>,
     pub(crate) cluster_by: Vec<String>,
+    /// `CLUSTERED BY`
+    pub(crate) bucket_by: Vec<String>,
     /// As it was written.
     pub(crate) location: Option<String>,
     pub(crate) comment: Option<String>,

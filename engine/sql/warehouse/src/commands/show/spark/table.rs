@@ -17,8 +17,8 @@ use lake_engine_tables::catalog::{Objects, Outside};
 use lake_syntax::{quote_name, quote_parts, quote_string};
 
 use super::{OWNER, batch, pairs, schema_name, texts, tree, unsupported};
+use crate::commands::buckets;
 use crate::commands::char_types::string_type;
-use crate::commands::file_tables::create::BUCKET_COLUMNS;
 use crate::commands::show::output::{SPARK_CATALOG, find_column, rows};
 use crate::warehouse::policy::SessionPolicy;
 use crate::{Entry, EntryKind};
@@ -45,10 +45,9 @@ impl TableDescription {
         of_files.or_else(|| self.snapshot.as_ref().map(|table| table.partition_columns().to_vec())).unwrap_or_default()
     }
 
-    /// Those of `bucketBy`, in a table of plain files.
+    /// Those of `bucketBy` or `CLUSTERED BY`.
     pub fn bucket_columns(&self) -> Vec<String> {
-        let names = self.entry.as_ref().and_then(|entry| entry.columns.metadata().get(BUCKET_COLUMNS));
-        names.and_then(|names| serde_json::from_str(names).ok()).unwrap_or_default()
+        buckets::recorded(self.entry.as_ref(), self.snapshot.as_ref())
     }
 
     /// With the catalogue it is DESCRIBE EXTENDED.
@@ -68,6 +67,12 @@ impl TableDescription {
             found.extend(
                 facts(entry, catalog, self.snapshot.as_ref()).iter().map(|(name, value)| row([name, value, ""])),
             );
+            if let Some(table) = &self.snapshot {
+                let mut properties = table.properties().clone();
+                properties.extend(protocol_properties(table));
+                let pairs: Vec<String> = properties.iter().map(|(key, value)| format!("{key}={value}")).collect();
+                found.push(row(["Table Properties", &format!("[{}]", pairs.join(",")), ""]));
+            }
         }
         rows(&["col_name", "data_type", "comment"], &found)
     }
@@ -135,11 +140,7 @@ impl TableDescription {
         found.extend(entry.iter().flat_map(Entry::view_properties));
         // Delta Lake shows the protocol among them. A shared gateway lists what is stored, and gives the protocol by its keys.
         if let Some(table) = table.filter(|_| key.is_some() || policy.follows_spark) {
-            let (reader, writer) = table.protocol_versions();
-            found.insert("delta.minReaderVersion".to_owned(), reader.to_string());
-            found.insert("delta.minWriterVersion".to_owned(), writer.to_string());
-            let features = table.features().into_iter().filter(|_| writer >= NAMES_FEATURES);
-            found.extend(features.map(|name| (format!("delta.feature.{name}"), "supported".to_owned())));
+            found.extend(protocol_properties(&table));
         }
         if let Some(key) = key {
             let missing = || format!("Table {} does not have property: {key}", parts.join("."));
@@ -148,6 +149,14 @@ impl TableDescription {
         }
         batch([("key", texts(found.keys().cloned().map(Some))), ("value", texts(found.values().cloned().map(Some)))])
     }
+}
+
+fn protocol_properties(table: &Snapshot) -> Vec<(String, String)> {
+    let (reader, writer) = table.protocol_versions();
+    let versions = [("delta.minReaderVersion", reader), ("delta.minWriterVersion", writer)];
+    let features = table.features().into_iter().filter(|_| writer >= NAMES_FEATURES);
+    let features = features.map(|name| (format!("delta.feature.{name}"), "supported".to_owned()));
+    versions.into_iter().map(|(key, version)| (key.to_owned(), version.to_string())).chain(features).collect()
 }
 
 /// What Spark calls the kind of a table or view.
