@@ -25,7 +25,22 @@ from pyspark.sql.connect.streaming.query import StreamingQuery
 from pyspark.sql.connect.streaming.readwriter import DataStreamReader
 from pyspark.sql.connect.udf import UDFRegistration, UserDefinedFunction
 
-from lake_spark import arguments, context, ddl, early_errors, frames, intervals, literals, seeds, spark_files, streaming, user_types, values
+from lake_spark import (
+    arguments,
+    context,
+    ddl,
+    early_errors,
+    frames,
+    intervals,
+    literals,
+    observed_metrics,
+    seeds,
+    spark_files,
+    streaming,
+    user_type_files,
+    user_types,
+    values,
+)
 from lake_spark.catalog import Catalog
 from lake_spark.client import Client
 from lake_spark.jvm import JavaColumn, JavaDataFrame
@@ -50,6 +65,7 @@ def install() -> None:
     literals.install()
     values.install(DataFrame, SparkSession)
     user_types.install(lambda client: isinstance(client, Client), has_own_session)
+    user_type_files.install(lambda client: isinstance(client, Client))
     early_errors.install(SparkSession)
     # PySpark asks the environment at each call, which tests often replace. Many modules have imported this very function.
     utils.is_remote.__code__ = (lambda: True).__code__
@@ -63,6 +79,7 @@ def install() -> None:
     if IS_SPARK_3:
         from lake_spark import spark3
         spark3.install()
+    observed_metrics.install()
     parse_type = types._parse_datatype_string
     # The comment asks the gateway to keep CHAR(n) and VARCHAR(n). Connect has imported the original, because it cannot send them.
     publish("pyspark.sql.types", _parse_datatype_string=lambda s: parse_type(f"/* lengths */ {s}"))

@@ -14,7 +14,8 @@ from pyspark.sql.connect import readwriter
 from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.types import StructType
 
-from lake_spark.errors import restate_missing_table
+from lake_spark import user_type_files
+from lake_spark.errors import restate_missing_table, unsupported
 from lake_spark.rdd import RDD
 from lake_spark.settings import absolute_path, local_path
 
@@ -24,6 +25,7 @@ NULL_RECORD = '{"_corrupt_record": null}'
 
 class DataFrameReader(readwriter.DataFrameReader):
     def _df(self, plan: Any) -> Any:
+        user_types: dict[str, Any] = {}
         if isinstance(plan, plans.DataSource):
             def resolve(path: str) -> str:
                 # For Iceberg, what has no slash is the name of a table.
@@ -32,6 +34,7 @@ class DataFrameReader(readwriter.DataFrameReader):
             plan._paths = plan._paths and [resolve(path) for path in plan._paths]
             plan._options = {key: resolve(value) if key.lower() in ("path", "basepath") else value
                              for key, value in (plan._options or {}).items()}
+            plan._schema, user_types = user_type_files.split_declared(plan._schema)
         elif isinstance(plan, plans.Read):
             with self._client._views.using(plan.table_name):
                 plan = self._client._names.bind(plan)
@@ -47,7 +50,7 @@ class DataFrameReader(readwriter.DataFrameReader):
             raise
         if is_delta and self._schema:
             self._check_declared(schema)
-        return frame
+        return user_type_files.from_sql_values(frame, user_types)
 
     def _check_declared(self, stored: StructType) -> None:
         is_json = self._schema.startswith("{")
@@ -60,7 +63,7 @@ class DataFrameReader(readwriter.DataFrameReader):
             return super().json(path, *arguments, **options)
         # Each item is a record, in which line breaks are white space.
         records = [NULL_RECORD if record is None else re.sub("[\r\n]", " ", record) for record in to_strings(path)]
-        return self._read_records("json", records, arguments, options)
+        return self._read_records("json", path, records, arguments, options)
 
     def csv(self, path: Any, *arguments: Any, **options: Any) -> Any:
         if not isinstance(path, (RDD, DataFrame)):
@@ -70,13 +73,21 @@ class DataFrameReader(readwriter.DataFrameReader):
         if chosen.get("header") == "true":
             # The lines may come from several files, so Spark drops each that equals the header.
             records[1:] = [record for record in records[1:] if record != records[0]]
-        return self._read_records("csv", records, arguments, options)
+        return self._read_records("csv", path, records, arguments, options)
 
-    def _read_records(self, kind: str, records: list[str], arguments: tuple[Any, ...], options: dict[str, Any]) -> Any:
+    def xml(self, path: Any, *arguments: Any, **options: Any) -> Any:
+        if isinstance(path, (RDD, DataFrame)):
+            raise unsupported("reading XML from strings", "use F.from_xml(), or read the files")
+        return super().xml(path, *arguments, **options)
+
+    def _read_records(self, kind: str, source: Any, records: list[str], arguments: tuple[Any, ...], options: dict[str, Any]) -> Any:
         """Reads them from a file, and has the gateway keep the rows, so that the file can go at once."""
         if not (records or self._schema or arguments or options.get("schema")):
             return self._client.createDataFrame([], StructType())
-        about_files = ("multiline", "linesep", "encoding", "charset")
+        about_files = ["multiline", "linesep", "encoding", "charset"]
+        # The sample of one file is that of one partition.
+        if not isinstance(source, RDD) or source.getNumPartitions() > 1:
+            about_files.append("samplingratio")
         reader = copy.copy(self)
         reader._options = {key: value for key, value in self._options.items() if key.lower() not in about_files}
         options = {key: value for key, value in options.items() if key.lower() not in about_files}

@@ -11,7 +11,6 @@ from typing import Any
 import pyarrow
 from pyspark import cloudpickle
 from pyspark.sql.connect import expressions, functions, plan
-from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.types import NullType, StructField, StructType, UserDefinedType
 
 from lake_spark import nested
@@ -47,15 +46,6 @@ def install(is_own_client: Callable[[Any], bool], has_own_session: Callable[[], 
         return unwrap(col)
 
     vars(functions)["unwrap_udt"] = unwrap_udt
-    write = vars(DataFrame)["write"]
-
-    def writer(frame: Any) -> Any:
-        """Other engines would read the struct."""
-        if classes and is_own_client(frame._session.client) and marked(frame.schema) != frame.schema:
-            raise unsupported("writing a user-defined type", "take the value apart in a UDF")
-        return write.__get__(frame)
-
-    setattr(DataFrame, "write", property(writer))  # noqa: B010
 
 
 def remember_described_classes() -> None:

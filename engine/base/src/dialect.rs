@@ -20,6 +20,12 @@ pub const FILE_METADATA: &str = "input_file_metadata";
 /// The key under which an Arrow field has the metadata of a Spark column, as a JSON object.
 pub const COLUMN_METADATA: &str = "lake.spark.metadata";
 
+/// In [`COLUMN_METADATA`], Spark's JSON of a type with user-defined parts, whose SQL values the column has. A Parquet file that is
+/// written gets it into its footer, from which it comes as [`STORED_USER_TYPE`].
+pub const WRITTEN_USER_TYPE: &str = "lake.writtenUserType";
+/// The keys differ, so that no later write takes the type for that of a changed column.
+pub const STORED_USER_TYPE: &str = "lake.storedUserType";
+
 /// The key of a column's metadata that has its collation, if that is not `UTF8_BINARY`.
 pub const COLLATION: &str = "lake.collation";
 

@@ -170,3 +170,17 @@ def test_json_and_csv_are_read_from_a_data_frame_of_strings(spark):
     assert spark.read.csv(texts("1,tea", None)).collect() == [("1", "tea")]
     with pytest.raises(AnalysisException, match="column.*[sS]tring"):
         spark.read.json(spark.range(1))
+
+
+def test_types_are_inferred_from_the_sample_that_spark_draws(spark, tmp_path):
+    lines = [f'{{"k{number:02}": 1}}' for number in range(12)]
+    (tmp_path / "keys.json").write_text("\n".join(lines))
+    reader = spark.read.option("samplingRatio", 0.5)
+    assert reader.json(str(tmp_path / "keys.json")).columns == ["k02", "k03", "k06", "k07", "k08", "k11"]
+    assert reader.json(spark.sparkContext.parallelize(lines, 1)).columns == ["k02", "k03", "k06", "k07", "k08", "k11"]
+    assert len(spark.read.json(str(tmp_path / "keys.json"), samplingRatio=0.995).columns) == 12
+
+    rows = ["a,b,c,d,e,f,g,h", *(",".join("ä" if row == column else "1" for column in range(8)) for row in range(8))]
+    (tmp_path / "rows.csv").write_text("\n".join(rows), encoding="latin-1")
+    frame = spark.read.csv(str(tmp_path / "rows.csv"), header=True, inferSchema=True, samplingRatio=0.5, encoding="ISO-8859-1")
+    assert ([name for name, kind in frame.dtypes if kind == "string"], frame.count()) == (["b", "c", "f", "g", "h"], 8)

@@ -1,9 +1,11 @@
 """Functions in Python, user-defined types, observations and early errors. These tests pass on Spark 3.5 and 4.2, too."""
 import datetime
 import functools
+import json
 from decimal import Decimal
 
 import pandas
+import pyarrow.parquet
 import pyspark
 import pytest
 from pyspark.errors import AnalysisException, PythonException
@@ -156,3 +158,22 @@ def test_a_program_that_waits_for_a_mistake_gets_it_at_the_transformation(spark)
 def test_a_date_is_null_where_a_function_declares_a_number(spark):
     as_number = [F.udf(lambda _: datetime.date(2026, 3, 29), kind, useArrow=False)("id") for kind in ("int", "double")]
     assert spark.range(1).select(as_number).collect() == [(None, None)]
+
+
+def test_user_defined_types_come_back_from_files(spark, tmp_path):
+    inner = StructType().add("p", PointType()).add("n", "integer")
+    schema = StructType().add("id", "integer").add("a.b", PointType(), metadata={"unit": "m"}).add("list", ArrayType(PointType()))
+    schema = schema.add("map", MapType(StringType(), PointType())).add("inner", inner)
+    given = [(1, Point(1, 2), [Point(3, 4), None], {"k": Point(5, 6)}, (Point(7, 8), 9)), (2, None, None, None, None)]
+    frame = spark.createDataFrame(given, schema)
+    frame.write.parquet(str(tmp_path / "parquet"))
+    stored = spark.read.parquet(str(tmp_path / "parquet"))
+    assert rows(stored) == given
+    assert (stored.schema["a.b"].dataType, stored.schema["a.b"].metadata) == (PointType(), {"unit": "m"})
+    assert rows(stored.filter("id = 1").select(F.udf(abs, "double")(F.col("list")[0]))) == [(5.0,)]
+    footer = pyarrow.parquet.read_metadata(next((tmp_path / "parquet").glob("*.parquet"))).metadata
+    assert json.loads(footer[b"org.apache.spark.sql.parquet.row.metadata"])["fields"][1]["type"]["pyClass"].endswith(".PointType")
+
+    frame.write.json(str(tmp_path / "json"))
+    assert spark.read.json(str(tmp_path / "json")).filter("id = 1").first()["a.b"] == [1.0, 2.0]
+    assert rows(spark.read.schema(schema).json(str(tmp_path / "json"))) == given

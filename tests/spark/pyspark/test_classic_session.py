@@ -147,11 +147,13 @@ def test_the_status_tracker_has_the_jobs_of_a_group(spark):
     assert tracker.getActiveJobsIds() == tracker.getJobIdsForGroup("other") == []
 
 
-def test_a_user_defined_type_is_not_written(spark, tmp_path):
+def test_a_user_defined_type_is_not_written_into_a_table(spark, tmp_path):
     from test_classic_functions import Point
 
-    with pytest.raises(NotImplementedError, match="user-defined type"):
-        spark.createDataFrame([(Point(1, 2),)]).write.parquet("points")
+    writer = spark.createDataFrame([(Point(1, 2),)]).write
+    for write in (lambda: writer.saveAsTable("points"), lambda: writer.save("points", "delta")):
+        with pytest.raises(NotImplementedError, match="user-defined type"):
+            write()
     spark.createDataFrame([(Point(1, 2),)]).selectExpr("array(_1) AS points").createTempView("points")
     for kind in ("parquet", "json"):
         with pytest.raises(captured.AnalysisException, match="user-defined type"):

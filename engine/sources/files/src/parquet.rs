@@ -96,7 +96,7 @@ fn spark_fields(footer: &ParquetMetaData) -> Option<Vec<Value>> {
     let pair = footer.file_metadata().key_value_metadata()?.iter().find(|pair| pair.key == SPARK_SCHEMA)?;
     let mut schema: Value = serde_json::from_str(pair.value.as_deref()?).ok()?;
     let mut fields = std::mem::take(schema.get_mut("fields")?.as_array_mut()?);
-    fields.retain(|field| spark_metadata(field).is_some() || has_variant(field));
+    fields.retain(|field| spark_metadata(field).is_some() || has_variant(field) || has_user_type(field));
     Some(fields)
 }
 
@@ -107,9 +107,18 @@ pub(super) fn spark_metadata(field: &Value) -> Option<Value> {
 
 /// Whether a field or a type in Spark's JSON has variants at any depth.
 pub(super) fn has_variant(node: &Value) -> bool {
-    let types = ["type", "elementType", "valueType"].into_iter().filter_map(|key| node.get(key));
-    node == "variant"
-        || types.chain(node.get("fields").and_then(Value::as_array).into_iter().flatten()).any(has_variant)
+    node == "variant" || type_parts(node).any(has_variant)
+}
+
+/// The same for user-defined types. Vectors are known by their fields.
+pub(super) fn has_user_type(node: &Value) -> bool {
+    node.get("pyClass").is_some_and(|class| class != "pyspark.ml.linalg.VectorUDT")
+        || type_parts(node).any(has_user_type)
+}
+
+fn type_parts(node: &Value) -> impl Iterator<Item = &Value> {
+    let types = ["type", "elementType", "keyType", "valueType"].into_iter().filter_map(|key| node.get(key));
+    types.chain(node.get("fields").and_then(Value::as_array).into_iter().flatten())
 }
 
 /// The footer that was asked for last: a task's pieces come file by file. Pieces that are read ahead wait for one request.

@@ -1,7 +1,7 @@
 //! Files as `spark.read` reads them. A job finds out how its files are written; here nothing is guessed, and each option, default
 //! and malformed record has the outcome that it has in Spark. Edge.
 //!
-//! `listing`, `pending`, `file_log` and `partitions` find the files, `open`, `inference` and `stored_schema` their columns, `table` plans a scan, and `scan` reads its pieces by `csv`,
+//! `listing`, `pending`, `file_log` and `partitions` find the files, `open`, `inference`, `sampling` and `stored_schema` their columns, `table` plans a scan, and `scan` reads its pieces by `csv`,
 //! `json`, `orc`, `xml`, `binary` and `text`. `rows` applies the mode. Records are parsed by `lake_engine_functions::records`. Bytes, pieces,
 //! Parquet, Avro and the plan node are those of jobs.
 
@@ -17,6 +17,7 @@ mod orc;
 mod partitions;
 mod pending;
 mod rows;
+mod sampling;
 mod scan;
 mod stored_schema;
 mod table;

@@ -120,6 +120,7 @@ pub use self::user_types::{has_user_type, unwrap_user_type};
 pub use self::variant::variant_type;
 pub use self::written::{has_zone_without_seconds, is_time};
 pub use self::xml::{XmlInference, is_xml_name, write_xml_rows, xml_rows};
+pub use self::xor_shift::XorShift;
 
 /// What a session of version 2 has besides DataFusion's functions, and instead of those with the same name or alias.
 pub struct Functions {

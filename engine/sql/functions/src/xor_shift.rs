@@ -6,15 +6,17 @@
 const START: u32 = 0x3c07_4a61;
 const LETTERS: &[u8; 62] = b"0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 
+/// Spark's `XORShiftRandom`.
 #[derive(Debug, Clone)]
-pub(super) struct XorShift {
+pub struct XorShift {
     state: u64,
     /// Normal numbers are made by twos.
     other: Option<f64>,
 }
 
 impl XorShift {
-    pub(super) fn new(seed: i64) -> Self {
+    /// Spark adds the number of a partition to the seed that a program gives.
+    pub fn new(seed: i64) -> Self {
         let [a, b, c, d, e, f, g, h] = seed.to_be_bytes();
         let words = [u32::from_le_bytes([a, b, c, d]), u32::from_le_bytes([e, f, g, h])];
         let low = hash(words, START);
@@ -31,7 +33,7 @@ impl XorShift {
     }
 
     /// A number from 0 on that is less than 1.
-    pub(super) fn double(&mut self) -> f64 {
+    pub fn double(&mut self) -> f64 {
         let (high, low) = (self.bits(26), self.bits(27));
         ((high << 27) + low) as f64 / (1_u64 << 53) as f64
     }

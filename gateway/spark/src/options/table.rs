@@ -57,8 +57,7 @@ pub const OPTIONS: &[OptionRow] = &[
     // CSV and JSON.
     row(CSV_JSON, BOTH, "dateFormat timestampFormat timestampNTZFormat encoding charset lineSep", Honoured),
     row(CSV_JSON, READ, "mode columnNameOfCorruptRecord multiLine", Honoured),
-    // Types are inferred from all records, which is one of the samples that Spark may draw.
-    row(CSV_JSON, READ, "samplingRatio", NoEffect),
+    row(CSV_JSON, READ, "samplingRatio", Honoured),
     row(CSV_JSON, BOTH, "locale", Only("en-US", CONVERT)),
     row(CSV_JSON, BOTH, "timeFormat singleVariantColumn", Refused(CONVERT)),
     row(CSV_JSON, READ, "enableDateTimeParsingFallback", Only("false", CONVERT)),

@@ -17,7 +17,7 @@ use url::Url;
 
 use super::listing::ListedFile;
 use super::scan::is_ignored;
-use super::{Options, csv, json, text};
+use super::{Options, csv, json, sampling, text};
 use crate::input::OpenFile;
 use crate::pieces::{self, Part, Piece};
 
@@ -46,6 +46,11 @@ type WorkItem = (Piece, Url, String);
 
 impl SchemaInference {
     pub(super) async fn run(self, files: &[ListedFile], offload: Option<Offload<'_>>) -> Result<InferredTypes> {
+        match Box::pin(sampling::sample(files, &self.options)).await {
+            Ok(Some((sample, options))) => return Self { options, ..self }.read(sample, Part::Whole).await,
+            Err(error) if !is_ignored(&error, &self.options) => return Err(error),
+            _ => {}
+        }
         let inference = Arc::new(self);
         if let Some(offload) = offload
             && let Some(types) = inference.run_on_workers(files, offload).await?

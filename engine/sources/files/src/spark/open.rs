@@ -15,7 +15,8 @@ use super::listing::{self, ListedFile};
 use super::rows::{RowPlan, mode};
 use super::scan::{ColumnSource, IGNORE_CORRUPT, SparkScan, file_url, is_ignored};
 use super::{
-    FileTable, Format, Options, Strictness, binary, csv, json, partitions, stored_schema, types, variants, xml,
+    FileTable, Format, Options, Strictness, binary, csv, json, partitions, sampling, stored_schema, types, variants,
+    xml,
 };
 use crate::exec::ScanSpec;
 use crate::listing::SourceFile;
@@ -152,6 +153,10 @@ pub async fn open_with(
         (None, Format::Orc) => Box::pin(stored_schema::orc(&files, &request.options)).await?,
         (None, Format::Parquet) => stored_schema::parquet(&files, &footers, &request.options, &mut warnings)?,
     };
+    let infers_types = || request.format == Format::Json || request.options.flag("inferSchema", false) == Ok(true);
+    if declared.is_none() && matches!(request.format, Format::Csv | Format::Json) && infers_types() {
+        warnings.extend(sampling::warning(&files, &request.options));
+    }
     for (file, footer) in files.iter().zip(&footers) {
         variants::check_unshredded(&data, &footer.schema, &file.open.name)?;
     }

@@ -3,7 +3,7 @@
 use arrow::datatypes::{DataType, Field, FieldRef, Schema};
 use futures::{StreamExt, stream};
 use lake_engine_base::Result;
-use lake_engine_base::dialect::COLUMN_METADATA;
+use lake_engine_base::dialect::{COLUMN_METADATA, STORED_USER_TYPE};
 use lake_engine_base::nested::replace_types;
 use lake_engine_base::variant::variant_type;
 use lake_engine_functions::timestamp;
@@ -12,7 +12,7 @@ use super::inference::MAX_CONCURRENT_READS;
 use super::listing::ListedFile;
 use super::scan::is_ignored;
 use super::{Options, orc, variants};
-use crate::parquet::{Footer, has_variant, spark_metadata};
+use crate::parquet::{Footer, has_user_type, has_variant, spark_metadata};
 use crate::{avro, union};
 
 pub(super) async fn avro(files: &[ListedFile], options: &Options) -> Result<Schema> {
@@ -71,7 +71,14 @@ pub(super) fn parquet(
             }
             _ => None,
         });
-        let metadata = described.and_then(spark_metadata).map(|json| (COLUMN_METADATA.to_owned(), json.to_string()));
+        let mut metadata = described.and_then(spark_metadata);
+        // Only `lake_spark` makes objects of the values, and it has no shared gateway.
+        if let Some(user_type) = described.and_then(|field| field.get("type")).filter(|kind| has_user_type(kind))
+            && !options.is_lenient()
+        {
+            metadata.get_or_insert_default()[STORED_USER_TYPE] = user_type.clone();
+        }
+        let metadata = metadata.map(|json| (COLUMN_METADATA.to_owned(), json.to_string()));
         Field::new(field.name(), data_type, true).with_metadata(metadata.into_iter().collect())
     };
     Ok(Schema::new(merged.fields().iter().map(column).collect::<Vec<_>>()))

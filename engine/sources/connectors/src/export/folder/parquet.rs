@@ -7,7 +7,7 @@ use arrow::datatypes::{
     DataType, Field, FieldRef, Schema, SchemaRef, TimeUnit, TimestampMicrosecondType, TimestampMillisecondType,
 };
 use lake_engine_base::batches::{plain, shaped};
-use lake_engine_base::dialect::COLUMN_METADATA;
+use lake_engine_base::dialect::{COLUMN_METADATA, WRITTEN_USER_TYPE};
 use lake_engine_base::nested::{contains_type, replace_in_batch};
 use lake_engine_base::parquet_file::{SPARK_SCHEMA, mark_gregorian};
 use lake_engine_base::sql_type::sql_type;
@@ -23,6 +23,7 @@ use parquet::errors::{ParquetError, Result as ParquetResult};
 use parquet::file::metadata::KeyValue;
 use parquet::file::properties::WriterProperties;
 use parquet::schema::types::{Type, TypePtr};
+use serde_json::Value;
 
 const INT96_BYTES: i32 = 12;
 /// The Julian day number of 1970-01-01.
@@ -152,7 +153,15 @@ fn spark_schema(columns: &Schema) -> Option<String> {
             || contains_type(field.data_type(), &|kind| *kind == variant_type())
     };
     let definition = columns.fields().iter().any(is_needed).then(|| TableDefinition::new(columns).ok())??;
-    Some(definition.schema_json().to_string())
+    let mut schema = definition.schema_json();
+    let user_type = |column: &FieldRef| {
+        let mut metadata: Value = serde_json::from_str(column.metadata().get(COLUMN_METADATA)?).ok()?;
+        metadata.get_mut(WRITTEN_USER_TYPE).map(Value::take)
+    };
+    for (field, column) in schema.get_mut("fields")?.as_array_mut()?.iter_mut().zip(columns.fields()) {
+        field.as_object_mut()?.extend(user_type(column).map(|user_type| ("type".to_owned(), user_type)));
+    }
+    Some(schema.to_string())
 }
 
 /// Applies `change` to each part of a schema, the innermost first.
