@@ -1,5 +1,6 @@
 //! The `UNICODE` collations, which are ICU's root locale at one of its strengths. Pure.
 
+use std::cmp::Ordering;
 use std::ops::Range;
 use std::sync::LazyLock;
 
@@ -26,27 +27,35 @@ impl UnicodeOrder {
         bytes.into_iter().map(char::from).collect()
     }
 
-    /// The shortest run of whole graphemes that equals `part`, from each grapheme on that has one.
+    /// The shortest run of whole units that equals `part`, from each unit on that has one.
     pub(super) fn matches(self, string: &str, part: &str) -> Vec<Range<usize>> {
-        let (wanted, letters, ignorable) = (self.key(part), Self::LETTERS_ONLY.key(part), self.key(""));
-        let match_at = |(start, first): (usize, &str)| {
-            if self.key(first) == ignorable {
+        let units = units(string);
+        let match_at = |(index, first): (usize, &Range<usize>)| {
+            let (ends, run) =
+                (units.get(index..)?, |last: &Range<usize>| string.get(first.start..last.end).unwrap_or_default());
+            // By its letters, a longer run never sorts before a shorter one. A comparison ends at the first difference.
+            let letters = |last: &Range<usize>| Self::LETTERS_ONLY.compare(run(last), part);
+            if self.compare(run(first), "").is_eq() {
                 return None;
             }
-            let rest = string.get(start..)?;
-            let runs = rest.grapheme_indices(true).filter_map(|(at, last)| rest.get(..at + last.len()));
-            let mut runs = runs.take_while(|run| letters.starts_with(&Self::LETTERS_ONLY.key(run)));
-            runs.find(|run| self.key(run) == wanted).map(|run| start..start + run.len())
+            let shortest = ends.partition_point(|last| letters(last).is_lt());
+            let mut candidates = ends.get(shortest..)?.iter().take_while(|last| letters(last).is_eq());
+            candidates.find(|last| self.compare(run(last), part).is_eq()).map(|last| first.start..last.end)
         };
-        string.grapheme_indices(true).filter_map(match_at).collect()
+        units.iter().enumerate().filter_map(match_at).collect()
     }
 
-    /// The graphemes of a string, each with the index of the character in `set` that it equals. Invisible ones equal none.
+    /// The units of a string, each with the index of the character in `set` that it equals. Invisible ones equal none.
     pub(super) fn lookup<'s>(self, string: &'s str, set: &str) -> Vec<(&'s str, Option<usize>)> {
-        let (set, ignorable): (Vec<String>, _) =
-            (set.chars().map(|member| self.key(&member.to_string())).collect(), self.key(""));
-        let index = |key: String| set.iter().position(|member| *member == key).filter(|_| key != ignorable);
-        string.graphemes(true).map(|grapheme| (grapheme, index(self.key(grapheme)))).collect()
+        let index = |unit: &str| {
+            let position = set.chars().position(|member| self.compare(unit, member.encode_utf8(&mut [0; 4])).is_eq());
+            position.filter(|_| self.compare(unit, "").is_ne())
+        };
+        units(string).into_iter().filter_map(|unit| string.get(unit)).map(|unit| (unit, index(unit))).collect()
+    }
+
+    fn compare(self, one: &str, other: &str) -> Ordering {
+        self.collator().map_or_else(|| one.cmp(other), |collator| collator.compare(one, other))
     }
 
     /// The data of the root locale is compiled in, so there always is one.
@@ -68,4 +77,23 @@ impl UnicodeOrder {
         debug_assert!(found.is_some());
         found
     }
+}
+
+/// What a match cannot split: graphemes, but for `\r\n`. A leading vowel of Thai or Lao sorts after its consonant, so they are one unit.
+fn units(string: &str) -> Vec<Range<usize>> {
+    let (mut units, mut start) = (Vec::new(), 0);
+    for (at, grapheme) in string.grapheme_indices(true) {
+        let end = at + grapheme.len();
+        if grapheme == "\r\n" {
+            units.push(start..at + 1);
+            start = at + 1;
+        }
+        if end == string.len()
+            || !grapheme.ends_with(|last| matches!(last, '\u{e40}'..='\u{e44}' | '\u{ec0}'..='\u{ec4}'))
+        {
+            units.push(start..end);
+            start = end;
+        }
+    }
+    units
 }
