@@ -184,3 +184,17 @@ def test_types_are_inferred_from_the_sample_that_spark_draws(spark, tmp_path):
     (tmp_path / "rows.csv").write_text("\n".join(rows), encoding="latin-1")
     frame = spark.read.csv(str(tmp_path / "rows.csv"), header=True, inferSchema=True, samplingRatio=0.5, encoding="ISO-8859-1")
     assert ([name for name, kind in frame.dtypes if kind == "string"], frame.count()) == (["b", "c", "f", "g", "h"], 8)
+
+
+@pytest.mark.parametrize("kind", ["parquet", "orc", "avro"])
+def test_nested_fields_are_found_in_another_case(spark, tmp_path, kind):
+    for number, name in enumerate(["amount", "Amount"], 1):
+        inner = f"named_struct('{name}', {number}0, 'k', {number})"
+        frame = spark.sql(f"SELECT {inner} AS s, array({inner}) AS l, map('a', {inner}) AS m, named_struct('{name}', {number}) AS alone")
+        frame.write.format(kind).mode("append").save(str(tmp_path / "rows"))
+    inner = "struct<amount: int, k: int>"
+    declared = spark.read.schema(f"s {inner}, l array<{inner}>, m map<string, {inner}>, alone struct<AMOUNT: int>")
+    for reader in (spark.read, declared):
+        frame = reader.format(kind).load(str(tmp_path / "rows"))
+        sums = frame.selectExpr("sum(s.amount)", "sum(l[0].amount)", "sum(m['a'].amount)", "sum(alone.amount)")
+        assert (sums.first(), frame.filter("s.amount = 10").count(), frame.filter("s.amount = 20").count()) == ((30, 30, 30, 3), 1, 1)

@@ -28,6 +28,7 @@ use uuid::Uuid;
 use super::exact_numbers::find_rounded;
 use super::input::{self, Blocks, BlocksReader, OpenFile};
 use super::{schema, union};
+use crate::field_case::{respelled, spelled_as};
 
 /// Batches that wait for their consumer.
 const BATCHES_AHEAD: usize = 2;
@@ -255,14 +256,18 @@ pub fn shaped(place: &str, batch: &RecordBatch, uuids: &BTreeSet<String>, output
 fn cast(column: &ArrayRef, data_type: &DataType, options: &CastOptions<'_>) -> PlanResult<ArrayRef> {
     let values = column.as_any().downcast_ref::<UnionArray>();
     let Some(values) = values.filter(|_| !matches!(data_type, DataType::Union(..))) else {
-        return cast_column(column, data_type, options);
+        return cast_member(column, data_type, options);
     };
     let ids: Vec<i8> = values.fields().iter().map(|(id, _)| id).collect();
     let members: Vec<ArrayRef> =
-        ids.iter().map(|id| cast_column(values.child(*id), data_type, options)).collect::<PlanResult<_>>()?;
+        ids.iter().map(|id| cast_member(values.child(*id), data_type, options)).collect::<PlanResult<_>>()?;
     let member = |row: usize| ids.iter().position(|id| *id == values.type_id(row)).unwrap_or_default();
     let places: Vec<(usize, usize)> = (0..values.len()).map(|row| (member(row), values.value_offset(row))).collect();
     Ok(interleave(&members.iter().map(AsRef::as_ref).collect::<Vec<_>>(), &places)?)
+}
+
+fn cast_member(values: &ArrayRef, data_type: &DataType, options: &CastOptions<'_>) -> PlanResult<ArrayRef> {
+    Ok(respelled(&cast_column(values, &spelled_as(data_type, values.data_type()), options)?, data_type)?)
 }
 
 /// Names of the columns whose texts are UUIDs: arrow-avro gives their 16 bytes, and does not say what they were.

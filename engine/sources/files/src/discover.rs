@@ -9,6 +9,7 @@ use super::exec::ScanSpec;
 use super::input::OpenFile;
 use super::listing::{Listing, SourceFile};
 use super::{avro, bounds, csv, json, parquet, schema, text, union, xlsx};
+use crate::field_case::spelled_as;
 
 const CONCURRENT_HEADERS: usize = 16;
 /// What is said of them: months of reports have the same faults.
@@ -104,8 +105,11 @@ pub(super) async fn own_columns(listing: &Listing, spec: &ScanSpec) -> Result<Sc
 }
 
 pub(super) fn has_other_case(table: &Schema, file: &Schema) -> bool {
-    let mut names = table.fields().iter().map(|field| field.name());
-    names.any(|name| schema::column_of(file, name).is_some_and(|at| file.field(at).name() != name))
+    table.fields().iter().any(|field| {
+        let Some(stored) = schema::column_of(file, field.name()).map(|at| file.field(at)) else { return false };
+        let wanted = field.data_type();
+        stored.name() != field.name() || (wanted.is_nested() && spelled_as(wanted, stored.data_type()) != *wanted)
+    })
 }
 
 /// The declared columns, or those of all files.

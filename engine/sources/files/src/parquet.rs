@@ -53,6 +53,7 @@ use super::input::OpenFile;
 use super::listing::SourceFile;
 use super::lossless::{LosslessAdapterFactory, TypeOrigin};
 use super::{bounds, schema};
+use crate::field_case::{respelled, spelled_as};
 
 /// Read at once from a file's end; most footers fit.
 const FOOTER_BYTES: usize = 64 * 1024;
@@ -270,7 +271,10 @@ impl Read<'_> {
         let metadata = reader.get_metadata(None).await.map_err(|error| damaged(self.file, error.into()))?;
         let own = columns(&metadata).map_err(|error| damaged(self.file, error.into()))?;
         let renamed = |field: &Arc<Field>| match schema::column_of(&own, field.name()) {
-            Some(at) => Arc::new(field.as_ref().clone().with_name(own.field(at).name())),
+            Some(at) => {
+                let data_type = spelled_as(field.data_type(), own.field(at).data_type());
+                Arc::new(field.as_ref().clone().with_name(own.field(at).name()).with_data_type(data_type))
+            }
             None => field.clone(),
         };
         Ok(Arc::new(Schema::new(self.table.fields().iter().map(renamed).collect::<Vec<_>>())))
@@ -340,7 +344,9 @@ pub(super) async fn read(
     let renamed = move |batch: Result<RecordBatch>| {
         let batch = batch?;
         let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
-        Ok(RecordBatch::try_new_with_options(output.clone(), batch.columns().to_vec(), &options)?)
+        let columns =
+            batch.columns().iter().zip(output.fields()).map(|(column, field)| respelled(column, field.data_type()));
+        Ok(RecordBatch::try_new_with_options(output.clone(), columns.collect::<Result<_, _>>()?, &options)?)
     };
     Ok(rows.map(renamed).boxed())
 }
