@@ -11,7 +11,7 @@ import pandas
 import pyarrow
 import pyspark
 from pyspark._globals import _NoValue
-from pyspark.errors import PySparkTypeError, PySparkValueError
+from pyspark.errors import AnalysisException, PySparkTypeError, PySparkValueError
 from pyspark.sql.connect.session import SparkSession as ConnectSession
 from pyspark.sql.session import SparkSession as ClassicSession
 from pyspark.sql.session import classproperty
@@ -22,7 +22,7 @@ from lake_spark.catalog import Catalog
 from lake_spark.client import Client
 from lake_spark.context import SparkContext
 from lake_spark.ddl import without_lengths
-from lake_spark.errors import Substitute, unsupported
+from lake_spark.errors import Substitute, restate_missing_table, unsupported
 from lake_spark.jvm import JavaSparkSession
 from lake_spark.listeners import StreamingQueryManager
 from lake_spark.names import Names
@@ -33,6 +33,8 @@ from lake_spark.reader import DataFrameReader
 from lake_spark.settings import BRANCH, launch_settings
 from lake_spark.views import VIEW_STATEMENT, Views
 
+# In the message about a Delta table that is named by its path.
+MISSING_PATH = "the path does not exist or is not a Delta table"
 ARROW_FALLBACK = "spark.sql.execution.arrow.pyspark.fallback.enabled"
 DICT_AS_STRUCT = "spark.sql.pyspark.inferNestedDictAsStruct.enabled"
 ARROW_SETTINGS = ("spark.sql.execution.arrow.pyspark.enabled", "spark.sql.execution.arrow.enabled")
@@ -167,7 +169,12 @@ class SparkSession(ConnectSession):
             return self.createDataFrame([], StructType())
         with self._views.using(sqlQuery):
             with self._names.running(sqlQuery), self._views.running(sqlQuery, bool(args or kwargs)):
-                frame: Any = super().sql(sqlQuery, args, **kwargs)
+                try:
+                    frame: Any = super().sql(sqlQuery, args, **kwargs)
+                except AnalysisException as error:
+                    if MISSING_PATH in str(error) and sqlQuery.lstrip().lower().startswith(("select", "with")):
+                        restate_missing_table(error, "PATH_NOT_FOUND", "42K03", "Path does not exist")
+                    raise
             frame._plan = self._names.bind(frame._plan)
         return frame
 

@@ -33,3 +33,17 @@ def test_a_folder_is_converted_optimized_and_vacuumed(spark, tmp_path):
     spark.conf.set("spark.databricks.delta.retentionDurationCheck.enabled", False)
     table.vacuum(0)
     assert (len(list(tmp_path.glob("rows/*.parquet"))), table.toDF().count()) == (1, 4)
+
+
+def test_updates_take_nested_values_without_a_type(spark):
+    spark.sql("CREATE TABLE t (id int, s struct<a: int, at: timestamp>, l array<struct<x: int>>, m map<string, int>) USING delta")
+    spark.sql("INSERT INTO t VALUES (1, named_struct('a', 1, 'at', timestamp '2026-01-05'), array(named_struct('x', 1)), map('a', 1))")
+    spark.sql("UPDATE t SET s.at = NULL, l = array(), m = map('b', NULL)")
+    assert spark.table("t").collect() == [(1, (1, None), [], {"b": None})]
+    spark.sql("MERGE INTO t USING (SELECT 1 AS id, NULL AS n) o ON t.id = o.id WHEN MATCHED THEN UPDATE SET s.a = o.n, l = array(NULL), m = map()")
+    assert spark.table("t").collect() == [(1, (None, None), [None], {})]
+
+
+def test_a_query_of_a_missing_path_says_so(spark, tmp_path):
+    with pytest.raises(AnalysisException, match="PATH_NOT_FOUND"):
+        spark.sql(f"SELECT * FROM delta.`{tmp_path}/missing`")

@@ -50,6 +50,9 @@ def test_only_by_default_takes_values(spark):
     append(spark, "b")
     assert keys(spark) == [7, 8]
     spark.sql("MERGE INTO t USING (SELECT 'c' AS name) s ON false WHEN NOT MATCHED THEN INSERT (key, name) VALUES (DEFAULT, s.name)")
+    for statement in ["UPDATE t SET key = 1", "MERGE INTO t USING (SELECT 1 AS key, 'a' AS name) s ON t.name = s.name WHEN MATCHED THEN UPDATE SET *"]:
+        with pytest.raises(AnalysisException, match="DELTA_IDENTITY_COLUMNS_UPDATE_NOT_SUPPORTED"):
+            spark.sql(statement)
     assert keys(spark) == [7, 8, 9]
 
 

@@ -94,8 +94,9 @@ fn retyped(given: &DataType, stored: &DataType, order: FieldOrder) -> DataType {
             let sides: Fields = sides.iter().zip(stored).map(|(given, stored)| child(given, stored)).collect();
             DataType::Map(Arc::new(entries.as_ref().clone().with_data_type(DataType::Struct(sides))), *is_sorted)
         }
+        (DataType::Null, _) => plain(stored),
         // The writer fits these itself, or refuses them.
-        (DataType::Null, _) | (DataType::Timestamp(_, Some(_)), DataType::Timestamp(_, Some(_))) => given.clone(),
+        (DataType::Timestamp(_, Some(_)), DataType::Timestamp(_, Some(_))) => given.clone(),
         _ if given.is_nested() || stored.is_nested() => given.clone(),
         _ => stored.clone(),
     }

@@ -60,6 +60,16 @@ impl IdentityColumn {
         EngineError::invalid("write-columns", message)
     }
 
+    /// The refusal of an update, which holds also where inserts may give values.
+    pub fn update_error(&self) -> EngineError {
+        let message = format!(
+            "the identity column '{}' gets its values from the table, and keeps them: update other columns \
+             [DELTA_IDENTITY_COLUMNS_UPDATE_NOT_SUPPORTED]",
+            self.name
+        );
+        EngineError::invalid("write-columns", message)
+    }
+
     /// The mark after a commit of files with these statistics, if it has moved. `physical` is the column's name there.
     ///
     /// # Errors

@@ -75,6 +75,9 @@ impl RowChange {
             for clause in &mut self.clauses {
                 let is_star = matches!(clause.action, RowAction::UpdateAll | RowAction::InsertAll);
                 if is_star || assigned(clause.action.assignments(), &column.name).is_some() {
+                    if matches!(clause.action, RowAction::Update(_) | RowAction::UpdateAll) {
+                        return Err(column.update_error());
+                    }
                     if !column.allows_explicit {
                         return Err(column.explicit_value_error());
                     }
@@ -110,7 +113,7 @@ impl RowChange {
                     && let Some(column) = find(table.schema().fields(), last_name(&path))
                 {
                     if let Some(own) = table.identity_columns().find(|own| is_update && own.name == *column.name()) {
-                        return Err(own.explicit_value_error());
+                        return Err(own.update_error());
                     }
                     if self.language == Language::Postgres {
                         assignments.push((path, self.tree.new_expr(default_value(table, column)?)));
