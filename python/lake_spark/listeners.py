@@ -2,6 +2,7 @@
 from __future__ import annotations
 
 import contextlib
+import copy
 import threading
 import traceback
 from typing import Any
@@ -48,10 +49,11 @@ class StreamingQueryManager(query.StreamingQueryManager):
                     self._post(item["kind"], item["event"])
 
     def _post(self, kind: str, event: dict[str, Any]) -> None:
-        metrics = observed_metrics.decode(event.get("progress", {}))
         for listener in list(self._listeners):
             try:
-                sent = getattr(events, kind).fromJson(event)
+                fields = copy.deepcopy(event)
+                metrics = observed_metrics.decode(fields.get("progress", {}))
+                sent = getattr(events, kind).fromJson(fields)
                 if metrics:
                     sent.progress.observedMetrics.update(metrics)
                 getattr(listener, METHODS[kind])(sent)

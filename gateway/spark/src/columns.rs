@@ -179,6 +179,10 @@ pub(super) fn described(text: &str, zone: &str) -> Result<SchemaRef, Fault> {
     let json: Value = serde_json::from_str(text).map_err(|_| wrong())?;
     match of_json(&json, zone) {
         Some(DataType::Struct(fields)) => Ok(Arc::new(Schema::new(fields))),
+        _ if text.contains(r#""serializedClass""#) => Err(unsupported(
+            "a user-defined type in this schema",
+            "declare its sqlType(), and make the objects in a UDF",
+        )),
         _ => Err(wrong()),
     }
 }

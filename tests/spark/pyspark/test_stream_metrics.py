@@ -36,7 +36,7 @@ def test_metrics_count_the_rows_at_their_step_in_each_batch(spark):
 
 
 def test_the_sink_gets_the_rows_that_were_observed(spark):
-    frame = numbers(spark).select(F.expr("uuid()").alias("id")).observe("ids", F.max("id").alias("last"))
+    frame = numbers(spark).select(F.expr("uuid()").alias("id"), F.input_file_name()).observe("ids", F.max("id").alias("last"))
     query = frame.writeStream.format("memory").queryName("ids").trigger(availableNow=True).start()
     assert query.awaitTermination(DEADLINE_SECONDS)
     assert query.recentProgress[0]["observedMetrics"]["ids"]["last"] == max(row.id for row in spark.table("ids").collect())

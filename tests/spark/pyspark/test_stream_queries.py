@@ -259,3 +259,11 @@ def test_the_transaction_of_a_batch_holds_for_its_own_writes_only(spark):
     writer.option("checkpointLocation", "checkpoint").trigger(availableNow=True).start().awaitTermination()
     append_twice(spark.range(1), "after")
     assert [spark.read.format("delta").load(path).count() for path in ("once", "beside", "after")] == [1, 2, 2]
+
+
+def test_a_global_view_of_a_stream_is_a_stream(spark):
+    numbers(spark).createOrReplaceGlobalTempView("Numbers")
+    spark.createDataFrame([(2, "two")], "n int, word string").createOrReplaceTempView("numbers")
+    words = spark.sql("SELECT numbers.n, local.word FROM global_temp.NUMBERS JOIN numbers local ON numbers.n = local.n")
+    assert words.isStreaming and drain(words) == [(0, [(2, "two")])]
+    assert drain(spark.table("global_temp.numbers"), "other") == [(0, [(1,), (2,)])]

@@ -18,9 +18,8 @@ use lake_syntax::Statement;
 
 use crate::client::{Client, Lent};
 use crate::lending::columns_of_query;
-use crate::names::unquoted;
+use crate::names::{GLOBAL, unquoted};
 use crate::part::{Lendable, frame_view};
-use crate::problem::unsupported;
 use crate::stream_sources::needs_start;
 use crate::translator::{Streams, Translator, has_streams};
 
@@ -46,14 +45,13 @@ pub(super) async fn create(client: &Client, view: CreateDataFrameViewCommand) ->
     if !is_stream(client, &relation).await? {
         return Ok(false);
     }
-    if view.is_global {
-        return Err(unsupported("a global view of a stream", "call createOrReplaceTempView()"));
-    }
     let query =
         Box::pin(Translator::with_streams(client, Streams::MicroBatches, None).translate(Some(&relation))).await?;
     let columns = Box::pin(columns_of_query(client, query)).await?;
-    let name = unquoted(&view.name);
-    let lent = view_of_table(client, &name, Arc::new(Unreadable(columns)), view.replace).await?;
+    let parts: Vec<String> =
+        view.is_global.then(|| GLOBAL.to_owned()).into_iter().chain([unquoted(&view.name)]).collect();
+    let name = parts.join(".");
+    let lent = view_of_table(client, parts, Arc::new(Unreadable(columns)), view.replace).await?;
     client.add_view(&name, vec![lent]);
     client.stream_views.lock().insert(name.to_lowercase(), relation);
     Ok(true)
@@ -62,7 +60,7 @@ pub(super) async fn create(client: &Client, view: CreateDataFrameViewCommand) ->
 /// Makes a temporary view of a table, which must stay lent.
 pub(super) async fn view_of_table(
     client: &Client,
-    view: &str,
+    parts: Vec<String>,
     table: Arc<dyn TableProvider>,
     replaces: bool,
 ) -> Result<Lent, Fault> {
@@ -70,7 +68,8 @@ pub(super) async fn view_of_table(
     let lent = client.lend(&name, table)?;
     let query =
         lake_syntax::parse_query(&format!("SELECT * FROM {PUBLIC}.{name}")).map_err(crate::problem::syntax_error)?;
-    let kind = frame_view(vec![view.to_owned()], query.root, replaces);
+    let view = parts.join(".");
+    let kind = frame_view(parts, query.root, replaces);
     client.run_bound(Statement::new(kind, query.tree, &format!("CREATE TEMPORARY VIEW {view} of a stream"))).await?;
     Ok(lent)
 }

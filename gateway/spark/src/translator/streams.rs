@@ -13,6 +13,7 @@ use lake_syntax::{Cte, Expr, ExprId, Literal, Plan, PlanId};
 use super::expressions::split_name;
 use super::{Streams, Translated, Translator};
 use crate::messages::decode;
+use crate::names::view_key;
 use crate::part::Lendable;
 use crate::stream_sources::StreamRead;
 
@@ -63,8 +64,8 @@ impl Translator<'_> {
             let mut ctes: Vec<Cte> = Vec::new();
             for table in self.tree.tables(body) {
                 let Plan::Table { name, .. } = &self.tree[table] else { continue };
-                let [name] = name.as_slice() else { continue };
-                let name = name.to_lowercase();
+                let global_name = name.iter().skip(1).next_back().cloned();
+                let Some(name) = view_key(name).map(|key| key.to_lowercase()) else { continue };
                 let Some(relation) = self.stream_view(&name).filter(|_| ctes.iter().all(|cte| cte.name != name)) else {
                     continue;
                 };
@@ -73,7 +74,11 @@ impl Translator<'_> {
                 let plan = self.relation(Some(&relation)).await?.plan;
                 self.hidden_views.pop();
                 (self.step, self.origin) = (step, origin);
-                ctes.push(Cte::new(name, plan));
+                // The name of a CTE has no schema.
+                match global_name {
+                    Some(_) => self.tree[table] = Plan::Alias { input: plan, name: global_name, columns: Vec::new() },
+                    None => ctes.push(Cte::new(name, plan)),
+                }
             }
             Ok(if ctes.is_empty() { body } else { self.plan(Plan::With { ctes, is_recursive: false, body }) })
         })

@@ -16,7 +16,7 @@ use lake_engine_base::{EngineError, Result};
 
 use super::BatchExecution;
 use super::relations::rename;
-use crate::plan::Marker;
+use crate::plan::{Marker, reads_file_names};
 
 impl BatchExecution<'_> {
     /// The one row of the metrics. Rows of a table that the stream joins are not stored, so these are read again.
@@ -35,19 +35,22 @@ impl BatchExecution<'_> {
     }
 }
 
-/// Refuses metrics that would give a row for each row.
+/// Refuses metrics that would give a row for each row, or that need more than the stored columns.
 ///
 /// # Errors
 /// `invalid-job` (code `stream-query`).
 pub fn check_observed_metrics(name: &str, metrics: &LogicalPlan) -> Result<()> {
     let steps = std::iter::successors(Some(metrics), |step| step.inputs().pop());
-    if steps
-        .take_while(|step| Marker::observation(step).is_none())
-        .any(|step| matches!(step, LogicalPlan::Aggregate(_)))
-    {
-        return Ok(());
+    let mut has_aggregate = false;
+    for step in steps.take_while(|step| Marker::observation(step).is_none()) {
+        has_aggregate |= matches!(step, LogicalPlan::Aggregate(_));
+        if reads_file_names(step)? {
+            let message =
+                format!("the observed metrics '{name}' ask for the file of a row: make it a column before observe()");
+            return Err(EngineError::invalid("stream-query", message));
+        }
     }
-    Err(not_aggregated(name))
+    if has_aggregate { Ok(()) } else { Err(not_aggregated(name)) }
 }
 
 fn not_aggregated(name: &str) -> EngineError {

@@ -10,6 +10,7 @@ use datafusion::common::{Column, JoinType};
 use datafusion::logical_expr::utils::split_conjunction;
 use datafusion::logical_expr::{Expr, Join, LogicalPlan, Operator};
 use lake_engine_base::Result;
+use lake_engine_base::dialect::{FILE_METADATA, FILE_NAME};
 
 use super::Marker;
 
@@ -22,11 +23,13 @@ pub(super) struct Demand {
     /// The first one guards the later ones.
     pub(super) conditions: Vec<Expr>,
     pub(super) columns: HashSet<Column>,
+    /// Whether it has the file of each row.
+    pub(super) has_file_names: bool,
 }
 
 impl Demand {
     pub(super) fn all(plan: &LogicalPlan) -> Self {
-        Self { conditions: Vec::new(), columns: plan.schema().columns().into_iter().collect() }
+        Self { conditions: Vec::new(), columns: plan.schema().columns().into_iter().collect(), has_file_names: false }
     }
 
     /// The columns, with those of these values.
@@ -39,7 +42,7 @@ impl Demand {
         let Some(input) = plan.inputs().get(index).copied() else { return Ok(Self::default()) };
         // Spark moves no filter below observed metrics.
         if Marker::observation(plan).is_some() {
-            return Ok(Self { conditions: Vec::new(), columns: self.columns.clone() });
+            return Ok(Self { conditions: Vec::new(), columns: self.columns.clone(), ..*self });
         }
         let wanted = |values: &[Expr]| {
             let pairs = values.iter().zip(plan.schema().columns()).filter(|(_, column)| self.columns.contains(column));
@@ -57,8 +60,17 @@ impl Demand {
             }
             _ => self.columns_and(&plan.expressions()),
         };
-        Ok(Self { conditions: conditions(plan, (index, input), &self.conditions)?, columns })
+        let has_file_names = self.has_file_names || reads_file_names(plan)?;
+        Ok(Self { conditions: conditions(plan, (index, input), &self.conditions)?, columns, has_file_names })
     }
+}
+
+/// Whether the node itself asks for the file of a row.
+pub(crate) fn reads_file_names(plan: &LogicalPlan) -> Result<bool> {
+    let is_about_file = |part: &Expr| {
+        Ok(matches!(part, Expr::ScalarFunction(call) if [FILE_NAME, FILE_METADATA].contains(&call.name())))
+    };
+    plan.expressions().iter().try_fold(false, |found, value| Ok(found || value.exists(is_about_file)?))
 }
 
 fn conditions(plan: &LogicalPlan, (index, input): (usize, &LogicalPlan), above: &[Expr]) -> Result<Vec<Expr>> {

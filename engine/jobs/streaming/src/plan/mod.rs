@@ -14,16 +14,16 @@ use std::time::Duration;
 
 use arrow::datatypes::DataType;
 use datafusion::common::Column;
-use datafusion::common::tree_node::{TreeNode as _, TreeNodeRecursion};
+use datafusion::common::tree_node::TreeNodeRecursion;
 use datafusion::logical_expr::{Distinct, Expr, ExprSchemable as _, FetchType, Filter, LogicalPlan, SkipType, lit};
 use datafusion::prelude::SessionContext;
-use lake_engine_base::dialect::{FILE_METADATA, FILE_NAME};
 use lake_engine_base::{EngineError, Result};
 use lake_engine_unnest::plan_contains;
 use lake_engine_unnest::shared_rows::unmark;
 
 pub(crate) use self::aggregates::{Aggregation, Partial};
 use self::demand::Demand;
+pub(crate) use self::demand::reads_file_names;
 use self::event_time::EventTime;
 pub(crate) use self::event_time::micros;
 pub(crate) use self::joins::{JoinSide, StreamJoin};
@@ -110,7 +110,6 @@ struct Planner<'a> {
     context: &'a SessionContext,
     stream_tables: &'a [String],
     mode: OutputMode,
-    reads_file_names: bool,
     state_tables: usize,
     uses_watermark: bool,
     scans: Vec<String>,
@@ -127,21 +126,8 @@ impl StreamPlan {
         stream_tables: &[String],
         mode: OutputMode,
     ) -> Result<Self> {
-        let is_about_file = |part: &Expr| {
-            Ok(matches!(part, Expr::ScalarFunction(call) if [FILE_NAME, FILE_METADATA].contains(&call.name())))
-        };
-        let reads_file_names = plan.exists(|node| {
-            node.expressions().iter().try_fold(false, |found, value| Ok(found || value.exists(is_about_file)?))
-        })?;
-        let mut planner = Planner {
-            context,
-            stream_tables,
-            mode,
-            reads_file_names,
-            state_tables: 0,
-            uses_watermark: false,
-            scans: Vec::new(),
-        };
+        let mut planner =
+            Planner { context, stream_tables, mode, state_tables: 0, uses_watermark: false, scans: Vec::new() };
         // Each use of a stream has operators and state of its own.
         let plan = &unmark(plan.clone(), &|input| plan_contains(input, &mut |node| planner.is_stream_scan(node)))?;
         let (root, flow) = planner.step(plan, &Demand::all(plan))?;
@@ -171,7 +157,7 @@ impl Planner<'_> {
         let (mut inputs, mut flows) = (Vec::new(), Vec::new());
         for (index, child) in children.into_iter().enumerate() {
             let demand = match &deduplicated {
-                Some((keys, _)) => Demand { conditions: Vec::new(), columns: above.columns_and(keys) },
+                Some((keys, _)) => Demand { conditions: Vec::new(), columns: above.columns_and(keys), ..*above },
                 None => above.below(plan, index)?,
             };
             let (step, mut flow) = self.step(child, &demand)?;
@@ -187,15 +173,15 @@ impl Planner<'_> {
         }
         let operator = match deduplicated {
             Some((keys, _)) => self.deduplication(keys, &mut flow)?,
-            None => self.operator(plan, &flows, &mut flow, &above.conditions)?,
+            None => self.operator(plan, &flows, &mut flow, above)?,
         };
         Ok((Step { operator, inputs, columns: plan.schema().columns(), lag_us }, flow))
     }
 
-    fn operator(&mut self, plan: &LogicalPlan, inputs: &[Flow], flow: &mut Flow, above: &[Expr]) -> Result<Operator> {
+    fn operator(&mut self, plan: &LogicalPlan, inputs: &[Flow], flow: &mut Flow, above: &Demand) -> Result<Operator> {
         let is_whole = flow.has_updates && self.mode == OutputMode::Complete;
         if let Some(name) = Marker::observation(plan) {
-            return Ok(Operator::Observe { name: name.to_owned(), keeps_scan: self.reads_file_names });
+            return Ok(Operator::Observe { name: name.to_owned(), keeps_scan: above.has_file_names });
         }
         match plan {
             LogicalPlan::Filter(filter) => match Marker::find(&filter.predicate) {
@@ -267,7 +253,7 @@ impl Planner<'_> {
         filter: &Filter,
         marked: (&Expr, Duration),
         flow: &mut Flow,
-        above: &[Expr],
+        above: &Demand,
     ) -> Result<Operator> {
         let (time, delay) = marked;
         let kind = time.get_type(filter.input.schema())?;
@@ -285,8 +271,9 @@ impl Planner<'_> {
         let delay_us = i64::try_from(delay.as_micros()).unwrap_or(i64::MAX);
         flow.times = vec![EventTime { column: column.clone(), delay_us, is_window }];
         flow.lag_us = flow.lag_us.or(Some(0));
-        let conditions = above.iter().filter(|condition| !condition.column_refs().contains(column)).cloned().collect();
-        let keeps_scan = self.reads_file_names;
+        let conditions =
+            above.conditions.iter().filter(|condition| !condition.column_refs().contains(column)).cloned().collect();
+        let keeps_scan = above.has_file_names;
         Ok(Operator::Watermark(Box::new(Watermark { time: column.clone(), delay, conditions, keeps_scan })))
     }
 

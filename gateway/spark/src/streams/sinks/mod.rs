@@ -105,7 +105,7 @@ impl Sink {
                 let nullable = columns.fields().iter().map(|field| field.as_ref().clone().with_nullable(true));
                 let plain = plain_columns(&Schema::new(nullable.collect::<Vec<_>>()));
                 let table = Arc::new(MemorySink::new(plain, mode == OutputMode::Complete));
-                let lent = Box::pin(views::view_of_table(client, &name, table.clone(), true)).await?;
+                let lent = Box::pin(views::view_of_table(client, vec![name.clone()], table.clone(), true)).await?;
                 client.add_view(&name, vec![lent]);
                 Kind::Memory(table)
             }
