@@ -37,6 +37,7 @@ from lake_spark import (
     seeds,
     spark_files,
     streaming,
+    task_context,
     user_type_files,
     user_types,
     values,
@@ -61,6 +62,7 @@ def install() -> None:
     extend_data_frames()
     streaming.install()
     seeds.install()
+    task_context.install()
     arguments.install()
     literals.install()
     values.install(DataFrame, SparkSession)

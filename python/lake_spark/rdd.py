@@ -20,6 +20,7 @@ from pyspark.util import fail_on_stopiteration
 from lake_spark.errors import Substitute, unsupported
 from lake_spark.rdd_stage import Stage, partitions_on_workers, upload, warn_of_one_host
 from lake_spark.rdd_tasks import group_by_key, join_sides
+from lake_spark.task_context import as_tasks
 
 if TYPE_CHECKING:
     from lake_spark.context import SparkContext
@@ -116,7 +117,7 @@ class RDD(Substitute, Generic[T]):
             return stage.partitions(self._partition_count)
         if not self.is_cached:
             return self._compute()
-        self._cache = self._cache or cloudpickle.dumps([list(partition) for partition in self._compute()])
+        self._cache = self._cache or cloudpickle.dumps([list(partition) for partition in as_tasks(self._compute())])
         return pickle.loads(self._cache)
 
     def _shuffle(self, rearrange: Function, partition_count: int | None, key: Function | None = KEY) -> RDD[Any]:
@@ -260,7 +261,7 @@ class RDD(Substitute, Generic[T]):
         return self.mapPartitions(fold).reduceByKey(combFunc, numPartitions)
 
     def toLocalIterator(self, prefetchPartitions: bool = False) -> Iterator[Any]:
-        for partition in self._partitions():
+        for partition in as_tasks(self._partitions()):
             yield from partition
 
     def collect(self) -> list[T]:

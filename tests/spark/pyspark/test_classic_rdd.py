@@ -49,3 +49,13 @@ def test_pairs_are_aggregated_and_joined(spark):
     pairs = spark.sparkContext.parallelize([("a", 1), ("b", 2), ("a", 3), ("a", 4)], 2)
     totals = pairs.aggregateByKey(10, operator.add, operator.add)
     assert totals.leftOuterJoin(spark.sparkContext.parallelize([("b", 0)])).collectAsMap() == {"a": (28, None), "b": (12, 0)}
+
+
+def test_functions_of_an_rdd_know_their_partition(spark, tmp_path):
+    from pyspark import TaskContext
+
+    numbers = spark.sparkContext.parallelize(range(6), 3).map(lambda _: TaskContext.get().partitionId())
+    assert numbers.collect() == numbers.cache().collect() == [0, 0, 1, 1, 2, 2]
+    assert [TaskContext.get() for _ in numbers.toLocalIterator()] == [None] * 6
+    spark.range(6).repartition(3).foreachPartition(lambda rows: (tmp_path / f"part-{TaskContext.get().partitionId()}").touch())
+    assert sorted(path.name for path in tmp_path.glob("part-*")) == ["part-0", "part-1", "part-2"]
