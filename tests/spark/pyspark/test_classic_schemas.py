@@ -62,3 +62,16 @@ def test_to_converts_among_numbers_and_among_times_and_makes_strings(spark):
 def test_an_empty_text_is_a_schema_without_columns(spark):
     nothing = spark.createDataFrame([], "")
     assert (nothing.columns, nothing.count()) == ([], 0)
+
+
+def test_generators_of_several_columns_keep_not_null(spark):
+    frame = spark.createDataFrame([("a,b", 1, None)], "s string NOT NULL, k int NOT NULL, n int")
+
+    def nullable(result):
+        return [field.nullable for field in result.schema]
+
+    assert nullable(frame.select(F.posexplode(F.split("s", ",")))) == [False, False]
+    assert nullable(frame.select(F.posexplode(F.array("k", "n")))) == [False, True]
+    assert nullable(frame.select(F.posexplode_outer(F.split("s", ",")))) == [True, True]
+    assert nullable(frame.unpivot("s", ["k"], "name", "value")) == [False, False, False]
+    assert nullable(frame.unpivot("s", ["k", "n"], "name", "value")) == [False, False, True]

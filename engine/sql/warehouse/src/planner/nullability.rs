@@ -13,7 +13,7 @@ use datafusion::common::tree_node::{TreeNode, TreeNodeRecursion, TreeNodeVisitor
 use datafusion::common::{Column, DFSchema, JoinType};
 use datafusion::datasource::source_as_provider;
 use datafusion::error::Result;
-use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, TableScan};
+use datafusion::logical_expr::{Expr, ExprSchemable, LogicalPlan, TableScan, Unnest};
 use lake_engine_base::dialect::EvalMode;
 use lake_engine_base::ml_vector::is_vector;
 use lake_engine_sql::variant_type;
@@ -181,11 +181,12 @@ fn node_output(node: &LogicalPlan, mut inputs: Vec<Vec<Nullability>>, mode: Eval
         }
         LogicalPlan::Unnest(own) if own.struct_type_columns.is_empty() => {
             let mut columns = inputs.pop()?;
+            let are_aligned = have_one_length(own, &columns);
             for (index, _) in &own.list_type_columns {
                 let array = columns.get_mut(*index)?;
                 // Other arrays that stand side by side are filled with NULL.
                 let element = match array.parts.get(1) {
-                    _ if own.list_type_columns.len() == 1 => array.part(0),
+                    _ if are_aligned => array.part(0),
                     Some(generated) => generated.clone(),
                     None => array.part(0).required_if(false),
                 };
@@ -202,6 +203,20 @@ fn node_output(node: &LogicalPlan, mut inputs: Vec<Vec<Nullability>>, mode: Eval
         LogicalPlan::Extension(_) if node.inputs().first()?.schema() == node.schema() => inputs.into_iter().next()?,
         _ => return None,
     })
+}
+
+/// Whether the arrays of a generator are equally long: one array and what is generated from it, or the lists of `unpivot`.
+fn have_one_length(unnest: &Unnest, columns: &[Nullability]) -> bool {
+    let positions = || unnest.list_type_columns.iter().map(|(index, _)| *index);
+    let written_length = |index: usize| {
+        let LogicalPlan::Projection(arrays) = unnest.input.as_ref() else { return None };
+        let Expr::Alias(array) = arrays.expr.get(index)? else { return None };
+        let Expr::ScalarFunction(call) = array.expr.as_ref() else { return None };
+        matches!(calls::plain_name(call.name()), "array" | "make_array").then_some(call.args.len())
+    };
+    let first = positions().next().and_then(written_length);
+    positions().filter(|index| columns.get(*index).is_none_or(|array| array.parts.len() < 2)).count() == 1
+        || (first.is_some() && positions().all(|index| written_length(index) == first))
 }
 
 fn view_output(scan: &TableScan, mode: EvalMode) -> Option<Vec<Nullability>> {

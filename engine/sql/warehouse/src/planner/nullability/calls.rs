@@ -59,7 +59,7 @@ fn names(list: &'static str) -> HashSet<&'static str> {
     list.split_whitespace().collect()
 }
 
-fn plain_name(name: &str) -> &str {
+pub(super) fn plain_name(name: &str) -> &str {
     ["spark_", "lake_", "checked_"].iter().fold(name, |name, prefix| name.trim_start_matches(prefix))
 }
 
