@@ -63,31 +63,29 @@ class DataFrameReader(readwriter.DataFrameReader):
             return super().json(path, *arguments, **options)
         # Each item is a record, in which line breaks are white space.
         records = [NULL_RECORD if record is None else re.sub("[\r\n]", " ", record) for record in to_strings(path)]
-        return self._read_records("json", path, records, arguments, options)
+        return self._read_records("json", records, arguments, options, is_sampled=is_one_partition(path))
 
     def csv(self, path: Any, *arguments: Any, **options: Any) -> Any:
         if not isinstance(path, (RDD, DataFrame)):
             return super().csv(path, *arguments, **options)
-        records = [record for record in to_strings(path) if record is not None]
+        lines = to_strings(path)
+        records = [record for record in lines if record is not None]
         chosen = {key.lower(): str(value).lower() for key, value in {**self._options, **options}.items()}
         if chosen.get("header") == "true":
             # The lines may come from several files, so Spark drops each that equals the header.
             records[1:] = [record for record in records[1:] if record != records[0]]
-        return self._read_records("csv", path, records, arguments, options)
+        return self._read_records("csv", records, arguments, options, is_sampled=is_one_partition(path) and len(records) == len(lines))
 
     def xml(self, path: Any, *arguments: Any, **options: Any) -> Any:
         if isinstance(path, (RDD, DataFrame)):
             raise unsupported("reading XML from strings", "use F.from_xml(), or read the files")
         return super().xml(path, *arguments, **options)
 
-    def _read_records(self, kind: str, source: Any, records: list[str], arguments: tuple[Any, ...], options: dict[str, Any]) -> Any:
+    def _read_records(self, kind: str, records: list[str], arguments: tuple[Any, ...], options: dict[str, Any], is_sampled: bool) -> Any:
         """Reads them from a file, and has the gateway keep the rows, so that the file can go at once."""
         if not (records or self._schema or arguments or options.get("schema")):
             return self._client.createDataFrame([], StructType())
-        about_files = ["multiline", "linesep", "encoding", "charset"]
-        # The sample of one file is that of one partition.
-        if not isinstance(source, RDD) or source.getNumPartitions() > 1:
-            about_files.append("samplingratio")
+        about_files = ("multiline", "linesep", "encoding", "charset", *(() if is_sampled else ("samplingratio",)))
         reader = copy.copy(self)
         reader._options = {key: value for key, value in self._options.items() if key.lower() not in about_files}
         options = {key: value for key, value in options.items() if key.lower() not in about_files}
@@ -107,6 +105,11 @@ def restate_missing_path(error: AnalysisException, plan: Any) -> None:
         restate_missing_table(error, "DELTA_TABLE_NOT_FOUND", "42P01", "the Delta table doesn't exist")
     else:
         restate_missing_table(error, "PATH_NOT_FOUND", "42K03", "Path does not exist")
+
+
+def is_one_partition(source: Any) -> bool:
+    """Only then Spark's sample is that of one file."""
+    return isinstance(source, RDD) and source.getNumPartitions() == 1
 
 
 def to_strings(source: Any) -> list[str | None]:

@@ -196,13 +196,21 @@ def test_the_catalogue_names_the_columns_of_buckets(spark):
     spark.table("t").write.mode("overwrite").saveAsTable("plain")
     assert buckets("plain") == []
     spark.sql("CREATE TABLE by_sql (x int, y int) USING parquet CLUSTERED BY (X) SORTED BY (y) INTO 2 BUCKETS")
-    assert buckets("by_sql") == ["x"]
+    spark.sql("CREATE TABLE copied LIKE by_sql")
+    assert buckets("by_sql") == buckets("copied") == ["x"]
+
+
+def test_a_table_like_a_parquet_table_keeps_its_partition_columns_last(spark):
+    spark.sql("CREATE TABLE model (a int, k int) USING parquet PARTITIONED BY (k)")
+    spark.sql("CREATE TABLE alike LIKE model")
+    spark.sql("ALTER TABLE alike ADD COLUMNS (z int)")
+    assert spark.table("alike").columns == ["a", "z", "k"]
 
 
 def test_describe_extended_has_the_properties_of_a_delta_table(spark):
-    spark.sql("CREATE TABLE t (x int) USING delta TBLPROPERTIES (team = 'sales')")
+    spark.sql("CREATE TABLE t (x int) USING delta TBLPROPERTIES (team = 'sales', password = 'p')")
     facts = {row.col_name: row.data_type for row in spark.sql("DESCRIBE EXTENDED t").collect()}
-    assert facts["Table Properties"] == "[delta.minReaderVersion=1,delta.minWriterVersion=2,team=sales]"
+    assert facts["Table Properties"] == "[delta.minReaderVersion=1,delta.minWriterVersion=2,password=*********(redacted),team=sales]"
 
 
 def test_a_cached_table_keeps_its_rows_until_it_is_refreshed_or_written(spark):

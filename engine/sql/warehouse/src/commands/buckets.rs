@@ -11,7 +11,7 @@ use super::writes::spelled;
 use crate::Entry;
 
 /// The names as a JSON array: a property of a Delta table, and a key in the schema's metadata of a table of plain files.
-const BUCKET_COLUMNS: &str = "lake.table.bucketColumns";
+pub(crate) const BUCKET_COLUMNS: &str = "lake.table.bucketColumns";
 
 /// For a new or replaced Delta table.
 pub(crate) fn record_in_definition(definition: &mut TableDefinition, names: &[String]) -> Result<()> {

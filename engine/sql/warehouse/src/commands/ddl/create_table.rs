@@ -107,8 +107,11 @@ pub(crate) async fn create_table(
         (Some(_), Some(_)) => return Err(refused("LIKE replaces no table: DROP TABLE first")),
         (None, _) => define_table(session, &columns, clauses, found.as_ref())?,
     };
-    partition_columns::record_order(&mut definition, are_partitions_last);
-    buckets::record_in_definition(&mut definition, &clauses.bucket_by)?;
+    // A table that is like a Parquet table has the layout of that.
+    if clauses.like.is_none() || clauses.is_delta {
+        partition_columns::record_order(&mut definition, are_partitions_last);
+        buckets::record_in_definition(&mut definition, &clauses.bucket_by)?;
+    }
     Box::pin(copy_columns(&session.warehouse, &placement.sight, clauses, &mut definition)).await?;
     if has_query {
         sensitive::mark(&mut definition.properties, sensitive::output_columns(&planned.plan, view_plan));
@@ -307,7 +310,8 @@ fn defined_like(model: &Snapshot, clauses: &TableClauses) -> Result<TableDefinit
     let mut definition = model.definition()?;
     // What a statement cannot set belongs to the files or the jobs of that table.
     definition.properties.retain(|key, value| {
-        [SENSITIVE, HIDDEN_PARTITIONING].contains(&key.as_str())
+        [SENSITIVE, HIDDEN_PARTITIONING, partition_columns::PARTITIONS_LAST, buckets::BUCKET_COLUMNS]
+            .contains(&key.as_str())
             || (!key.starts_with("lake.") || value.is_empty())
                 && properties::normalize(&[(key.clone(), value.clone())].into()).is_ok()
     });

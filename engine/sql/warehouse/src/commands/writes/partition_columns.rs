@@ -7,7 +7,7 @@ use lake_engine_base::Result;
 use lake_engine_delta::schema::definition::{ColumnPosition, TableDefinition};
 
 /// The property of such a table. Its partition columns stay last when others are added.
-const PARTITIONS_LAST: &str = "lake.partitionColumnsLast";
+pub(crate) const PARTITIONS_LAST: &str = "lake.partitionColumnsLast";
 
 /// Reorders the columns of the plan, and `details`, which has an item for each of them or none.
 pub(crate) fn move_last<T: Clone>(

@@ -25,6 +25,8 @@ use crate::{Entry, EntryKind};
 
 /// The writer version of Delta tables that name their features.
 const NAMES_FEATURES: i32 = 7;
+/// By default Spark redacts a property whose key or value has one of these.
+const SECRET_WORDS: [&str; 6] = ["url", "secret", "password", "token", "accesskey", "access.key"];
 /// Spark has their values only from ANALYZE, which keeps none in Lake.
 const STATISTICS: [&str; 7] = ["min", "max", "num_nulls", "distinct_count", "avg_col_len", "max_col_len", "histogram"];
 
@@ -68,10 +70,7 @@ impl TableDescription {
                 facts(entry, catalog, self.snapshot.as_ref()).iter().map(|(name, value)| row([name, value, ""])),
             );
             if let Some(table) = &self.snapshot {
-                let mut properties = table.properties().clone();
-                properties.extend(protocol_properties(table));
-                let pairs: Vec<String> = properties.iter().map(|(key, value)| format!("{key}={value}")).collect();
-                found.push(row(["Table Properties", &format!("[{}]", pairs.join(",")), ""]));
+                found.push(row(["Table Properties", &listed_properties(table), ""]));
             }
         }
         rows(&["col_name", "data_type", "comment"], &found)
@@ -149,6 +148,19 @@ impl TableDescription {
         }
         batch([("key", texts(found.keys().cloned().map(Some))), ("value", texts(found.values().cloned().map(Some)))])
     }
+}
+
+/// Without Lake's own, and without values that may be secrets.
+fn listed_properties(table: &Snapshot) -> String {
+    let mut properties = table.properties().clone();
+    properties.retain(|key, _| !key.starts_with("lake."));
+    properties.extend(protocol_properties(table));
+    let pairs = properties.iter().map(|(key, value)| {
+        let pair = format!("{key}={value}");
+        let lower = pair.to_lowercase();
+        if SECRET_WORDS.iter().any(|word| lower.contains(word)) { format!("{key}=*********(redacted)") } else { pair }
+    });
+    format!("[{}]", pairs.collect::<Vec<_>>().join(","))
 }
 
 fn protocol_properties(table: &Snapshot) -> Vec<(String, String)> {
