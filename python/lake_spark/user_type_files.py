@@ -25,7 +25,7 @@ class SqlValueWriter(readwriter.DataFrameWriter):
     """Writes a DataFrame of `to_sql_values`. Delta's protocol and databases could not keep the types."""
 
     def save(self, path: Any = None, format: Any = None, *arguments: Any, **options: Any) -> None:
-        if (format or self._write.source or self._spark.conf.get("spark.sql.sources.default")).lower() not in FORMATS:
+        if str(format or self._write.source or self._spark.conf.get("spark.sql.sources.default")).lower() not in FORMATS:
             self._refuse()
         super().save(path, format, *arguments, **options)
 

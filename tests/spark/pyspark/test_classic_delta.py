@@ -47,3 +47,12 @@ def test_updates_take_nested_values_without_a_type(spark):
 def test_a_query_of_a_missing_path_says_so(spark, tmp_path):
     with pytest.raises(AnalysisException, match="PATH_NOT_FOUND"):
         spark.sql(f"SELECT * FROM delta.`{tmp_path}/missing`")
+
+
+def test_an_insert_pairs_fields_by_name_if_its_columns_are_those_of_the_table(spark):
+    spark.sql("CREATE TABLE t (k string, s struct<a: int, b: int>, l array<struct<a: int, b: int>>, m map<string, struct<a: int, b: int>>) USING delta")
+    for key, name, one in [("same", "k", "1"), ("other name", "key", "1"), ("other type", "k", "1L")]:
+        swapped = f"named_struct('b', 2, 'a', {one})"
+        spark.sql(f"INSERT INTO t SELECT '{key}' AS {name}, {swapped} AS s, array({swapped}) AS l, map('x', {swapped}) AS m")
+    found = spark.sql("SELECT k, s.a, l[0].a, m['x'].a FROM t ORDER BY k").collect()
+    assert found == [("other name", 2, 2, 2), ("other type", 2, 2, 2), ("same", 1, 1, 1)]

@@ -198,3 +198,20 @@ def test_nested_fields_are_found_in_another_case(spark, tmp_path, kind):
         frame = reader.format(kind).load(str(tmp_path / "rows"))
         sums = frame.selectExpr("sum(s.amount)", "sum(l[0].amount)", "sum(m['a'].amount)", "sum(alone.amount)")
         assert (sums.first(), frame.filter("s.amount = 10").count(), frame.filter("s.amount = 20").count()) == ((30, 30, 30, 3), 1, 1)
+
+
+@pytest.mark.parametrize("kind", ["parquet", "avro"])
+def test_structs_may_gain_and_lose_all_their_fields(spark, tmp_path, kind):
+    for day, fields in enumerate(["'p', 1", "'q', 2", "'q', 4, 'p', 3"]):
+        inner = f"named_struct({fields})"
+        frame = spark.sql(f"SELECT {day} AS day, {inner} AS s, array({inner}) AS l, map('a', {inner}) AS m")
+        frame.write.format(kind).mode("append").save(str(tmp_path / "rows"))
+
+    def values(reader, field):
+        frame = reader.format(kind).load(str(tmp_path / "rows"))
+        return [(row.s[field], row.l[0][field], row.m["a"][field]) for row in frame.orderBy("day").collect()]
+
+    declared = spark.read.schema("day int, s struct<p: int>, l array<struct<p: int>>, m map<string, struct<p: int>>")
+    assert values(declared, "p") == [(1, 1, 1), (None, None, None), (3, 3, 3)]
+    if kind == "parquet":
+        assert values(spark.read.option("mergeSchema", True), "q") == [(None, None, None), (2, 2, 2), (4, 4, 4)]

@@ -57,5 +57,6 @@ def test_functions_of_an_rdd_know_their_partition(spark, tmp_path):
     numbers = spark.sparkContext.parallelize(range(6), 3).map(lambda _: TaskContext.get().partitionId())
     assert numbers.collect() == numbers.cache().collect() == [0, 0, 1, 1, 2, 2]
     assert [TaskContext.get() for _ in numbers.toLocalIterator()] == [None] * 6
+    assert spark.sparkContext.parallelize(["1", "2", "x"], 1).map(int).take(2) == [1, 2]
     spark.range(6).repartition(3).foreachPartition(lambda rows: (tmp_path / f"part-{TaskContext.get().partitionId()}").touch())
     assert sorted(path.name for path in tmp_path.glob("part-*")) == ["part-0", "part-1", "part-2"]

@@ -148,3 +148,10 @@ def test_avro_names_its_calendar_and_follows_that_of_others(spark):
     pathlib.Path("old.avro").write_bytes(stored[:4] + b"\x02\x3eorg.apache.spark.legacyDateTime\x00" + stored[4:])
     days = [spark.read.format("avro").load(path).selectExpr("string(d)", "string(date(t[0]))").first() for path in ("out", "old.avro")]
     assert days == [("1500-01-10",) * 2, ("1500-01-01",) * 2]
+
+
+def test_merged_schemas_have_one_field_for_two_spellings(spark):
+    """Spark refuses these files."""
+    for name in ("amount", "Amount"):
+        spark.sql(f"SELECT named_struct('{name}', 1) AS s").write.mode("append").parquet("rows")
+    assert spark.read.parquet("rows", mergeSchema=True).select("s.*").collect() == [(1,), (1,)]

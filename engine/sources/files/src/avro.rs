@@ -28,7 +28,7 @@ use uuid::Uuid;
 use super::exact_numbers::find_rounded;
 use super::input::{self, Blocks, BlocksReader, OpenFile};
 use super::{schema, union};
-use crate::field_case::{respelled, spelled_as};
+use crate::nested_fields::{conformed, read_type};
 
 /// Batches that wait for their consumer.
 const BATCHES_AHEAD: usize = 2;
@@ -267,7 +267,7 @@ fn cast(column: &ArrayRef, data_type: &DataType, options: &CastOptions<'_>) -> P
 }
 
 fn cast_member(values: &ArrayRef, data_type: &DataType, options: &CastOptions<'_>) -> PlanResult<ArrayRef> {
-    Ok(respelled(&cast_column(values, &spelled_as(data_type, values.data_type()), options)?, data_type)?)
+    Ok(conformed(&cast_column(values, &read_type(data_type, values.data_type()), options)?, data_type)?)
 }
 
 /// Names of the columns whose texts are UUIDs: arrow-avro gives their 16 bytes, and does not say what they were.

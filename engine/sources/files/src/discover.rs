@@ -9,7 +9,7 @@ use super::exec::ScanSpec;
 use super::input::OpenFile;
 use super::listing::{Listing, SourceFile};
 use super::{avro, bounds, csv, json, parquet, schema, text, union, xlsx};
-use crate::field_case::spelled_as;
+use crate::nested_fields::read_type;
 
 const CONCURRENT_HEADERS: usize = 16;
 /// What is said of them: months of reports have the same faults.
@@ -42,7 +42,7 @@ pub(super) async fn columns(
                 columns_of_each(listing, CONCURRENT_HEADERS, move |file| parquet::footer(file, count)).await?;
             let files = footers.iter().map(|(name, footer)| (name.as_str(), &footer.schema));
             let table = declared_or_united(spec, declared, files)?;
-            spec.has_other_case = footers.iter().any(|(_, footer)| has_other_case(&table, &footer.schema));
+            spec.has_other_names = footers.iter().any(|(_, footer)| has_other_names(&table, &footer.schema));
             let is_lacking =
                 |name: &String| footers.iter().any(|(_, footer)| schema::column_of(&footer.schema, name).is_none());
             spec.partly_in_folders.retain(is_lacking);
@@ -104,11 +104,11 @@ pub(super) async fn own_columns(listing: &Listing, spec: &ScanSpec) -> Result<Sc
     })
 }
 
-pub(super) fn has_other_case(table: &Schema, file: &Schema) -> bool {
+pub(super) fn has_other_names(table: &Schema, file: &Schema) -> bool {
     table.fields().iter().any(|field| {
         let Some(stored) = schema::column_of(file, field.name()).map(|at| file.field(at)) else { return false };
         let wanted = field.data_type();
-        stored.name() != field.name() || (wanted.is_nested() && spelled_as(wanted, stored.data_type()) != *wanted)
+        stored.name() != field.name() || (wanted.is_nested() && read_type(wanted, stored.data_type()) != *wanted)
     })
 }
 

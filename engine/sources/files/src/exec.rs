@@ -75,9 +75,9 @@ pub(super) struct ScanSpec {
     /// The columns come from a part of the files: others may have more.
     #[serde(default)]
     pub is_sampled: bool,
-    /// Parquet: some files spell names of columns in another case than the table.
-    #[serde(default)]
-    pub has_other_case: bool,
+    /// Parquet: some files spell names of columns in another case than the table, or have structs of another shape.
+    #[serde(default, rename = "has_other_case")]
+    pub has_other_names: bool,
     /// Columns whose values are in the names of folders.
     #[serde(default)]
     pub folders: Vec<FolderColumn>,
@@ -120,7 +120,7 @@ impl ScanSpec {
             absent: BTreeMap::new(),
             is_declared: source.schema.is_some(),
             is_sampled: false,
-            has_other_case: false,
+            has_other_names: false,
             folders: Vec::new(),
             partly_in_folders: Vec::new(),
             time_zone: None,
@@ -383,7 +383,7 @@ impl Reader {
                     footer: &self.footer,
                     requests: self.stores.requests(&spec.base),
                     predicate: self.scan.predicate.as_ref(),
-                    has_other_case: spec.has_other_case,
+                    has_other_names: spec.has_other_names,
                     type_origin: None,
                 };
                 parquet::read(&read, &self.context).await

@@ -2,7 +2,7 @@
 //!
 //! [`provider`] lists and learns the schema, [`FilesProvider`] plans pieces, [`FilesScanExec`] reads them in tasks.
 //! Rooms: `listing` and `glob` (which files), `folders` and `gaps` (columns that folders name), `discover` (the columns),
-//! `infer` (samples), `kind` (what values are), `union` (one schema of several files), `field_case` (names in another case),
+//! `infer` (samples), `kind` (what values are), `union` (one schema of several files), `nested_fields` (structs of another shape),
 //! `pieces` (how work is cut), `input` (bytes, fetched ahead),
 //! `encoding`, `gunzip` and `unzip` (what the bytes are text of), `lines` (bytes to batches), `values` and `columns` (text to
 //! types), `text` (what a faulty row becomes), `totals` (rows that add up the others), `days` (dates that spreadsheets
@@ -22,7 +22,6 @@ mod discover;
 mod encoding;
 mod exact_numbers;
 mod exec;
-mod field_case;
 mod file_names;
 mod folders;
 mod gaps;
@@ -36,6 +35,7 @@ mod line_bytes;
 mod lines;
 mod listing;
 mod lossless;
+mod nested_fields;
 mod parquet;
 mod pieces;
 pub mod provider;

@@ -53,7 +53,7 @@ use super::input::OpenFile;
 use super::listing::SourceFile;
 use super::lossless::{LosslessAdapterFactory, TypeOrigin};
 use super::{bounds, schema};
-use crate::field_case::{respelled, spelled_as};
+use crate::nested_fields::{conformed, read_type};
 
 /// Read at once from a file's end; most footers fit.
 const FOOTER_BYTES: usize = 64 * 1024;
@@ -259,8 +259,8 @@ pub(super) struct Read<'a> {
     pub requests: Option<Requests>,
     /// What rows must fulfil; used to leave out row groups and pages.
     pub predicate: Option<&'a Arc<dyn PhysicalExpr>>,
-    /// Files may spell the table's names in another case.
-    pub has_other_case: bool,
+    /// Files may spell the table's names in another case, or have structs of another shape.
+    pub has_other_names: bool,
     /// `None` for the source of a job, whose casts are not checked.
     pub type_origin: Option<TypeOrigin>,
 }
@@ -272,7 +272,7 @@ impl Read<'_> {
         let own = columns(&metadata).map_err(|error| damaged(self.file, error.into()))?;
         let renamed = |field: &Arc<Field>| match schema::column_of(&own, field.name()) {
             Some(at) => {
-                let data_type = spelled_as(field.data_type(), own.field(at).data_type());
+                let data_type = read_type(field.data_type(), own.field(at).data_type());
                 Arc::new(field.as_ref().clone().with_name(own.field(at).name()).with_data_type(data_type))
             }
             None => field.clone(),
@@ -291,7 +291,8 @@ pub(super) async fn read(
 ) -> Result<BoxStream<'static, Result<RecordBatch>>> {
     let (footer, requests) = (read.footer.clone(), read.requests.clone());
     let reader = ListedReader { file: read.file.clone(), footer, requests, whole: Arc::default() };
-    let table = if read.has_other_case { read.named_as_in_the_file(reader.clone()).await? } else { read.table.clone() };
+    let table =
+        if read.has_other_names { read.named_as_in_the_file(reader.clone()).await? } else { read.table.clone() };
     let is_renamed = table != *read.table;
     let (groups, of) = read.groups;
     let access = (0..of).map(|group| if groups.contains(&group) { RowGroupAccess::Scan } else { RowGroupAccess::Skip });
@@ -345,7 +346,7 @@ pub(super) async fn read(
         let batch = batch?;
         let options = RecordBatchOptions::new().with_row_count(Some(batch.num_rows()));
         let columns =
-            batch.columns().iter().zip(output.fields()).map(|(column, field)| respelled(column, field.data_type()));
+            batch.columns().iter().zip(output.fields()).map(|(column, field)| conformed(column, field.data_type()));
         Ok(RecordBatch::try_new_with_options(output.clone(), columns.collect::<Result<_, _>>()?, &options)?)
     };
     Ok(rows.map(renamed).boxed())

@@ -8,6 +8,7 @@ use lake_engine_base::sql_type::sql_type;
 use lake_engine_base::{EngineError, Result};
 
 use super::schema::column_of;
+use crate::nested_fields::{sides_of, spelled_as};
 
 /// The union of files' schemas: columns in the order in which they first appear, nullable. Names that differ only in case
 /// are one column, as in Spark and Delta; the first spelling counts. A column whose types differ has the narrowest type
@@ -25,7 +26,7 @@ pub fn union<'a>(schemas: impl Iterator<Item = (&'a str, &'a Schema)>) -> Result
 /// # Errors
 /// As [`union`].
 pub(super) fn union_with_nulls<'a>(schemas: impl Iterator<Item = (&'a str, &'a Schema)>) -> Result<Schema> {
-    united(schemas, widened)
+    united(schemas, |known, other| widened(known, &spelled_as(other, known)))
 }
 
 /// The same of files that do not store types: they come from the values, and those that have nothing in common are text. A
@@ -145,15 +146,22 @@ pub(super) fn may_round(stored: &DataType, read: &DataType) -> bool {
 /// The narrowest type that holds the values of both, of those that [`super::schema::readable`] gives; `None` where that
 /// would be a guess. A whole number that meets a `double` becomes one, as in Spark and pandas: above 2^53 it is rounded.
 pub(super) fn widened(a: &DataType, b: &DataType) -> Option<DataType> {
-    use DataType::{Date32, Decimal128, Float32, Float64, List, Null, Struct, Timestamp};
+    use DataType::{Date32, Decimal128, Float32, Float64, List, Map, Null, Struct, Timestamp};
     match (a, b) {
         (List(a), List(b)) => {
             let item = widened(a.data_type(), b.data_type())?;
             Some(List(Arc::new(Field::new(a.name(), item, true))))
         }
         (Struct(a), Struct(b)) => members(a, b, &widened).map(Struct),
-        // Inside maps, structs with other names would be cast by position.
-        (a, b) if a.equals_datatype(b) => have_same_names(a, b).then(|| a.clone()),
+        (a, b) if a.equals_datatype(b) && have_same_names(a, b) => Some(a.clone()),
+        (Map(entries, _), Map(others, _)) => {
+            let side = |(a, b): (&FieldRef, &FieldRef)| {
+                let common = a.as_ref().clone().with_data_type(widened(a.data_type(), b.data_type())?);
+                Some(common.with_nullable(a.is_nullable() || b.is_nullable()))
+            };
+            let sides: Fields = sides_of(entries).iter().zip(&sides_of(others)).map(side).collect::<Option<_>>()?;
+            Some(Map(Arc::new(entries.as_ref().clone().with_data_type(Struct(sides))), false))
+        }
         (Null, other) | (other, Null) => Some(other.clone()),
         (a, b) if a.is_signed_integer() && b.is_signed_integer() => {
             Some(if a.primitive_width() >= b.primitive_width() { a.clone() } else { b.clone() })

@@ -9,6 +9,7 @@ use datafusion::logical_expr::{Expr, LogicalPlan, LogicalPlanBuilder, lit};
 use datafusion::prelude::SessionContext;
 use lake_engine_base::Result;
 use lake_engine_base::batches::plain;
+use lake_engine_base::sql_type::sql_type;
 use lake_engine_session::planning;
 
 use crate::schema_merge::find;
@@ -20,6 +21,17 @@ pub enum FieldOrder {
     Name,
     /// By position, unless the struct has another number of fields.
     Position,
+}
+
+impl FieldOrder {
+    /// That of an insert without a list of columns. Delta Lake casts nothing if the names and the types are the table's, and then its
+    /// writer finds the fields by name.
+    pub fn of_insert(given: &[FieldRef], stored: &Fields) -> Self {
+        let is_same = |(given, stored): (&FieldRef, &FieldRef)| {
+            given.name() == stored.name() && is_same_by_name(given.data_type(), stored.data_type())
+        };
+        if given.len() == stored.len() && given.iter().zip(stored).all(is_same) { Self::Name } else { Self::Position }
+    }
 }
 
 /// The plan whose first columns are cast to `stored`, as far as both are nested. Fields are neither added nor dropped.
@@ -68,6 +80,25 @@ pub fn missing_field(stored: &Fields, given: &Fields) -> Option<String> {
         };
         Some(format!("{}.{}", field.name(), missing_field(stored, given)?))
     })
+}
+
+fn is_same_by_name(given: &DataType, stored: &DataType) -> bool {
+    match (given, stored) {
+        (DataType::Struct(given), DataType::Struct(stored)) => {
+            let is_given = |field: &FieldRef| {
+                find(given, field.name()).is_some_and(|given| is_same_by_name(given.data_type(), field.data_type()))
+            };
+            given.len() == stored.len() && stored.iter().all(is_given)
+        }
+        (DataType::List(given), DataType::List(stored)) => is_same_by_name(given.data_type(), stored.data_type()),
+        (DataType::Map(given, _), DataType::Map(stored, _)) => {
+            let (DataType::Struct(given), DataType::Struct(stored)) = (given.data_type(), stored.data_type()) else {
+                return false;
+            };
+            given.iter().zip(stored).all(|(given, stored)| is_same_by_name(given.data_type(), stored.data_type()))
+        }
+        _ => sql_type(given) == sql_type(stored),
+    }
 }
 
 /// The shape of `given` with the names and simple types of `stored`.

@@ -296,6 +296,6 @@ fn scan_spec(format: Format, files: &[ListedFile], footers: &[Footer], data: &Sc
     let known: Vec<_> = footers.iter().map(|footer| (&footer.schema, footer.columns.as_slice())).collect();
     spec.estimates = bounds::of_table(data, &known);
     spec.rows = usize::try_from(footers.iter().map(|footer| footer.rows).sum::<u64>()).ok();
-    spec.has_other_case = footers.iter().any(|footer| discover::has_other_case(data, &footer.schema));
+    spec.has_other_names = footers.iter().any(|footer| discover::has_other_names(data, &footer.schema));
     Ok(spec)
 }

@@ -180,7 +180,7 @@ impl SparkScan {
                     footer: &reader.footer,
                     requests: reader.stores.requests(&piece.base),
                     predicate: reader.scan.predicate.as_ref().filter(|_| stored.is_none()),
-                    has_other_case: reader.scan.spec.has_other_case,
+                    has_other_names: reader.scan.spec.has_other_names,
                     type_origin: Some(if reader.scan.spec.is_declared {
                         TypeOrigin::Declared
                     } else {

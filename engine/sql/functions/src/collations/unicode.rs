@@ -88,9 +88,9 @@ fn units(string: &str) -> Vec<Range<usize>> {
             units.push(start..at + 1);
             start = at + 1;
         }
-        if end == string.len()
-            || !grapheme.ends_with(|last| matches!(last, '\u{e40}'..='\u{e44}' | '\u{ec0}'..='\u{ec4}'))
-        {
+        let is_vowel = |last| matches!(last, '\u{e40}'..='\u{e44}' | '\u{ec0}'..='\u{ec4}');
+        let is_consonant = |next| matches!(next, '\u{e01}'..='\u{e2e}' | '\u{e81}'..='\u{eae}' | '\u{edc}'..='\u{edf}');
+        if !(grapheme.ends_with(is_vowel) && string.get(end..).is_some_and(|rest| rest.starts_with(is_consonant))) {
             units.push(start..end);
             start = end;
         }

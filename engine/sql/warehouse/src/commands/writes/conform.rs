@@ -162,7 +162,11 @@ impl Writing<'_> {
         names: &[String],
         fixed: &[(String, Expr)],
     ) -> Result<(Snapshot, Input)> {
-        let order = if names.is_empty() { FieldOrder::Position } else { FieldOrder::Name };
+        let order = if names.is_empty() {
+            FieldOrder::of_insert(&input.columns, table.schema().fields())
+        } else {
+            FieldOrder::Name
+        };
         let mut names = names.to_vec();
         if self.evolves(write) {
             if names.is_empty() {
