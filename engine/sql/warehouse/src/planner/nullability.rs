@@ -186,9 +186,9 @@ fn node_output(node: &LogicalPlan, mut inputs: Vec<Vec<Nullability>>, mode: Eval
                 let array = columns.get_mut(*index)?;
                 // Other arrays that stand side by side are filled with NULL.
                 let element = match array.parts.get(1) {
+                    Some(generated) if own.list_type_columns.len() > 1 => generated.clone(),
                     _ if are_aligned => array.part(0),
-                    Some(generated) => generated.clone(),
-                    None => array.part(0).required_if(false),
+                    _ => array.part(0).required_if(false),
                 };
                 *array = if own.options.preserve_nulls() { element.required_if(false) } else { element };
             }
@@ -215,7 +215,7 @@ fn have_one_length(unnest: &Unnest, columns: &[Nullability]) -> bool {
         matches!(calls::plain_name(call.name()), "array" | "make_array").then_some(call.args.len())
     };
     let first = positions().next().and_then(written_length);
-    positions().filter(|index| columns.get(*index).is_none_or(|array| array.parts.len() < 2)).count() == 1
+    positions().filter(|index| columns.get(*index).is_none_or(|array| array.parts.len() < 2)).count() <= 1
         || (first.is_some() && positions().all(|index| written_length(index) == first))
 }
 
