@@ -14,7 +14,8 @@ attempts = itertools.count()
 
 
 def install() -> None:
-    setattr(TaskContext, "get", classmethod(lambda cls: getattr(current, "context", None)))  # noqa: B010
+    """With `LAKE_SPARK=1` this also runs in the processes of UDFs, whose context the engine sets."""
+    setattr(TaskContext, "get", classmethod(lambda cls: getattr(current, "context", None) or cls._taskContext))  # noqa: B010
 
 
 def as_tasks(partitions: Iterable[Iterable[T]]) -> Iterator[Iterator[T]]:

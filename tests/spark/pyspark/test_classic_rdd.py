@@ -60,3 +60,18 @@ def test_functions_of_an_rdd_know_their_partition(spark, tmp_path):
     assert spark.sparkContext.parallelize(["1", "2", "x"], 1).map(int).take(2) == [1, 2]
     spark.range(6).repartition(3).foreachPartition(lambda rows: (tmp_path / f"part-{TaskContext.get().partitionId()}").touch())
     assert sorted(path.name for path in tmp_path.glob("part-*")) == ["part-0", "part-1", "part-2"]
+
+
+def test_a_udf_keeps_its_context_where_lake_spark_is_active(spark):
+    from pyspark.sql.functions import udf
+
+    @udf("boolean")
+    def has_context(_):
+        import lake_spark
+
+        lake_spark.activate()
+        from pyspark import TaskContext
+
+        return TaskContext.get() is not None
+
+    assert spark.range(1).select(has_context("id")).first()[0]
