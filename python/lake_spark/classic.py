@@ -168,7 +168,7 @@ def check_column_names(frame_class: Any) -> None:
         if isinstance(item, int) and isinstance(frame._session, SparkSession):
             # Connect would give the column of this name in any DataFrame.
             name = frame.columns[item]
-            return frame[name if name.isidentifier() else "`" + name.replace("`", "``") + "`"]
+            return frame[name if name.isidentifier() else ddl.quote(name)]
         if isinstance(item, str) and isinstance(frame._session, SparkSession):
             # PySpark 3 would ask the gateway for the columns each time.
             if "_column_names" not in vars(frame):
@@ -218,7 +218,7 @@ def add_attribute(name: str, compute: Callable[[Any], Any]) -> None:
 
 
 def to_json(frame: Any) -> RDD[str]:
-    columns = [functions.col("`" + name.replace("`", "``") + "`") for name in frame.columns]
+    columns = [functions.col(ddl.quote(name)) for name in frame.columns]
     return frame.select(functions.to_json(functions.struct(*columns))).rdd.map(lambda row: row[0])
 
 

@@ -11,9 +11,13 @@ def to_ddl(schema: StructType) -> str:
     return ",".join(field_ddl(field, " ") for field in schema.fields)
 
 
+def quote(name: str) -> str:
+    return "`" + name.replace("`", "``") + "`"
+
+
 def field_ddl(field: StructField, separator: str) -> str:
     is_plain = re.fullmatch(r"[A-Za-z_][A-Za-z0-9_]*", field.name)
-    name = field.name if is_plain else "`" + field.name.replace("`", "``") + "`"
+    name = field.name if is_plain else quote(field.name)
     # Spark 3 says NOT NULL only of columns.
     hides_required = separator != " " and pyspark.__version__.startswith("3.")
     ddl = name + separator + type_ddl(field.dataType) + ("" if field.nullable or hides_required else " NOT NULL")

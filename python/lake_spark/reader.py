@@ -6,6 +6,7 @@ import json
 import os
 import re
 import tempfile
+import warnings
 from typing import Any
 
 from pyspark.errors import AnalysisException
@@ -85,6 +86,8 @@ class DataFrameReader(readwriter.DataFrameReader):
         """Reads them from a file, and has the gateway keep the rows, so that the file can go at once."""
         if not (records or self._schema or arguments or options.get("schema")):
             return self._client.createDataFrame([], StructType())
+        if not (is_sampled or self._schema or options.get("schema")):
+            warn_of_sampling({**self._options, **options})
         about_files = ("multiline", "linesep", "encoding", "charset", *(() if is_sampled else ("samplingratio",)))
         reader = copy.copy(self)
         reader._options = {key: value for key, value in self._options.items() if key.lower() not in about_files}
@@ -110,6 +113,12 @@ def restate_missing_path(error: AnalysisException, plan: Any) -> None:
 def is_one_partition(source: Any) -> bool:
     """Only then Spark's sample is that of one file."""
     return isinstance(source, RDD) and source.getNumPartitions() == 1
+
+
+def warn_of_sampling(options: dict[str, Any]) -> None:
+    for key, value in options.items():
+        if key.lower() == "samplingratio" and str(value) not in ("None", "1", "1.0"):
+            warnings.warn(f"types are inferred from all records, in spite of samplingRatio={value}: declare a schema", stacklevel=4)
 
 
 def to_strings(source: Any) -> list[str | None]:

@@ -13,6 +13,7 @@ from pyspark.sql.connect.dataframe import DataFrame
 from pyspark.sql.types import ArrayType, MapType, StructField, StructType, UserDefinedType
 
 from lake_spark import nested
+from lake_spark.ddl import quote
 from lake_spark.errors import unsupported
 from lake_spark.user_types import classes, is_user_type, mark_of, marked
 
@@ -132,7 +133,3 @@ def subclasses(base: Any) -> Iterator[Any]:
     for own in base.__subclasses__():
         yield own
         yield from subclasses(own)
-
-
-def quote(name: str) -> str:
-    return "`" + name.replace("`", "``") + "`"

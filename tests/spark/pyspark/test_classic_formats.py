@@ -186,6 +186,15 @@ def test_types_are_inferred_from_the_sample_that_spark_draws(spark, tmp_path):
     assert ([name for name, kind in frame.dtypes if kind == "string"], frame.count()) == (["b", "c", "f", "g", "h"], 8)
 
 
+def test_a_sample_that_is_not_drawn_gives_a_warning(spark, tmp_path):
+    """Only on Lake."""
+    (tmp_path / "stock.xml").write_text(STOCK)
+    with pytest.warns(UserWarning, match="samplingRatio=0.5"):
+        spark.read.load(str(tmp_path / "stock.xml"), format="xml", rowTag="item", samplingRatio=0.5)
+    with pytest.warns(UserWarning, match="samplingRatio=0.25"):
+        assert spark.read.json(spark.sparkContext.parallelize(['{"a": 1}', '{"b": 1}'], 2), samplingRatio=0.25).columns == ["a", "b"]
+
+
 @pytest.mark.parametrize("kind", ["parquet", "orc", "avro"])
 def test_nested_fields_are_found_in_another_case(spark, tmp_path, kind):
     for number, name in enumerate(["amount", "Amount"], 1):

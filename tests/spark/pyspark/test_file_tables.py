@@ -198,6 +198,9 @@ def test_the_catalogue_names_the_columns_of_buckets(spark):
     spark.sql("CREATE TABLE by_sql (x int, y int) USING parquet CLUSTERED BY (X) SORTED BY (y) INTO 2 BUCKETS")
     spark.sql("CREATE TABLE copied LIKE by_sql")
     assert buckets("by_sql") == buckets("copied") == ["x"]
+    # Only Lake takes this clause after LIKE.
+    spark.sql("CREATE TABLE changed LIKE by_sql CLUSTERED BY (y) INTO 2 BUCKETS")
+    assert buckets("changed") == ["y"]
 
 
 def test_a_table_like_a_parquet_table_keeps_its_partition_columns_last(spark):

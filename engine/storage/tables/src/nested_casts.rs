@@ -26,7 +26,7 @@ pub enum FieldOrder {
 impl FieldOrder {
     /// That of an insert without a list of columns. Delta Lake casts nothing if the names and the types are the table's, and then its
     /// writer finds the fields by name.
-    pub fn of_insert(given: &[FieldRef], stored: &Fields) -> Self {
+    pub fn for_insert(given: &[FieldRef], stored: &Fields) -> Self {
         let is_same = |(given, stored): (&FieldRef, &FieldRef)| {
             given.name() == stored.name() && is_same_by_name(given.data_type(), stored.data_type())
         };

@@ -1,9 +1,9 @@
 //! The streaming queries of a program that has a private gateway. Each runs here, on a thread of its own, and ends with its
 //! session. Edge.
 //!
-//! `views` has temporary views of what `spark.readStream` names. `start` makes a query, `run` is its loop,
-//! `sinks` writes its batches, and `observations` has their metrics. `handle` is what the session knows of it, `commands` what programs ask about it, and `calls`
-//! how `lake_spark` takes batches and events.
+//! `views` has temporary views of what `spark.readStream` names. `start` makes a query, `run` is its loop, `sinks` writes its
+//! batches, and `observations` has their metrics. `handle` is what the session knows of it, `commands` what programs ask about it,
+//! and `calls` how `lake_spark` takes batches and events.
 //!
 //! Never here: positions, state and the checkpoint folder, which are the engine's (`lake_engine_streaming`). The streams of a
 //! shared gateway outlive their programs, so they are jobs (`crate::pipelines`).

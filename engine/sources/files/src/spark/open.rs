@@ -153,9 +153,8 @@ pub async fn open_with(
         (None, Format::Orc) => Box::pin(stored_schema::orc(&files, &request.options)).await?,
         (None, Format::Parquet) => stored_schema::parquet(&files, &footers, &request.options, &mut warnings)?,
     };
-    let infers_types = || request.format == Format::Json || request.options.flag("inferSchema", false) == Ok(true);
-    if declared.is_none() && matches!(request.format, Format::Csv | Format::Json) && infers_types() {
-        warnings.extend(sampling::warning(&files, &request.options));
+    if declared.is_none() {
+        warnings.extend(sampling::warning(request.format, &files, &request.options));
     }
     for (file, footer) in files.iter().zip(&footers) {
         variants::check_unshredded(&data, &footer.schema, &file.open.name)?;

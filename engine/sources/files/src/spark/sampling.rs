@@ -12,7 +12,7 @@ use object_store::ObjectStoreExt as _;
 use object_store::memory::InMemory;
 
 use super::listing::ListedFile;
-use super::{Options, text};
+use super::{Format, Options, text};
 use crate::input::OpenFile;
 use crate::listing::SourceFile;
 use crate::pieces::Part;
@@ -47,11 +47,17 @@ pub(super) async fn sample(files: &[ListedFile], options: &Options) -> Result<Op
 }
 
 /// The warning for a ratio that [`sample`] does not follow.
-pub(super) fn warning(files: &[ListedFile], options: &Options) -> Option<String> {
+pub(super) fn warning(format: Format, files: &[ListedFile], options: &Options) -> Option<String> {
     let is_all = |given: &str| given.trim().parse::<f64>().is_ok_and(|ratio| ratio > MAX_RATIO);
     let given = options.get("samplingRatio").filter(|given| !is_all(given))?;
-    let is_followed = ratio(options).is_some() && only_partition(files, options).is_some();
-    (!is_followed)
+    let is_sampled = || ratio(options).is_some() && only_partition(files, options).is_some();
+    let is_ignored = match format {
+        Format::Csv => options.flag("inferSchema", false) == Ok(true) && !is_sampled(),
+        Format::Json => !is_sampled(),
+        Format::Xml => true,
+        _ => false,
+    };
+    is_ignored
         .then(|| format!("types are inferred from all records, in spite of samplingRatio={given}: declare a schema"))
 }
 

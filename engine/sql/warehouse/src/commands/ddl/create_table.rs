@@ -110,6 +110,8 @@ pub(crate) async fn create_table(
     // A table that is like a Parquet table has the layout of that.
     if clauses.like.is_none() || clauses.is_delta {
         partition_columns::record_order(&mut definition, are_partitions_last);
+    }
+    if clauses.like.is_none() || clauses.is_delta || !clauses.bucket_by.is_empty() {
         buckets::record_in_definition(&mut definition, &clauses.bucket_by)?;
     }
     Box::pin(copy_columns(&session.warehouse, &placement.sight, clauses, &mut definition)).await?;

@@ -163,7 +163,7 @@ impl Writing<'_> {
         fixed: &[(String, Expr)],
     ) -> Result<(Snapshot, Input)> {
         let order = if names.is_empty() {
-            FieldOrder::of_insert(&input.columns, table.schema().fields())
+            FieldOrder::for_insert(&input.columns, table.schema().fields())
         } else {
             FieldOrder::Name
         };
