@@ -1,6 +1,7 @@
 """`spark.read` as classic Spark has it: paths are resolved and errors raised at the call, and an RDD or a DataFrame of strings is a source."""
 from __future__ import annotations
 
+import contextlib
 import copy
 import json
 import os
@@ -22,6 +23,8 @@ from lake_spark.settings import absolute_path, local_path
 
 # To Spark a NULL is a corrupt record without a text.
 NULL_RECORD = '{"_corrupt_record": null}'
+# Spark takes all records from a higher one.
+MAX_SAMPLING_RATIO = 0.99
 
 
 class DataFrameReader(readwriter.DataFrameReader):
@@ -84,10 +87,12 @@ class DataFrameReader(readwriter.DataFrameReader):
 
     def _read_records(self, kind: str, records: list[str], arguments: tuple[Any, ...], options: dict[str, Any], is_sampled: bool) -> Any:
         """Reads them from a file, and has the gateway keep the rows, so that the file can go at once."""
-        if not (records or self._schema or arguments or options.get("schema")):
+        has_schema = self._schema or any(argument is not None for argument in arguments[:1]) or options.get("schema")
+        if not (records or has_schema):
             return self._client.createDataFrame([], StructType())
-        if not (is_sampled or self._schema or options.get("schema")):
-            warn_of_sampling({**self._options, **options})
+        if not (is_sampled or has_schema):
+            given = [*self._options.items(), *options.items()]
+            warn_of_sampling(kind, {key.lower(): str(value) for key, value in given if value is not None})
         about_files = ("multiline", "linesep", "encoding", "charset", *(() if is_sampled else ("samplingratio",)))
         reader = copy.copy(self)
         reader._options = {key: value for key, value in self._options.items() if key.lower() not in about_files}
@@ -115,10 +120,13 @@ def is_one_partition(source: Any) -> bool:
     return isinstance(source, RDD) and source.getNumPartitions() == 1
 
 
-def warn_of_sampling(options: dict[str, Any]) -> None:
-    for key, value in options.items():
-        if key.lower() == "samplingratio" and str(value) not in ("None", "1", "1.0"):
-            warnings.warn(f"types are inferred from all records, in spite of samplingRatio={value}: declare a schema", stacklevel=4)
+def warn_of_sampling(kind: str, options: dict[str, str]) -> None:
+    ratio = options.get("samplingratio", "1")
+    with contextlib.suppress(ValueError):
+        if float(ratio) > MAX_SAMPLING_RATIO:
+            return
+    if kind == "json" or options.get("inferschema", "").lower() == "true":
+        warnings.warn(f"types are inferred from all records, in spite of samplingRatio={ratio}: declare a schema", stacklevel=4)
 
 
 def to_strings(source: Any) -> list[str | None]:

@@ -7,6 +7,7 @@ from pyspark.errors import AnalysisException, IllegalArgumentException
 from pyspark.ml.linalg import VectorUDT
 from pyspark.sql.types import NumericType
 
+from lake_spark.ddl import quote
 from lake_spark.errors import JavaError
 from lake_spark.ml.engine import F
 from lake_spark.ml.params import Params, require
@@ -46,7 +47,7 @@ def fields(frame: Any) -> dict[str, Any]:
 
 
 def quoted(name: str) -> Any:
-    return F.col("`" + name.replace("`", "``") + "`")
+    return F.col(quote(name))
 
 
 def vector_size(frame: Any, vectors: Input) -> int:
