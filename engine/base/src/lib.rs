@@ -16,6 +16,7 @@ pub mod commit_gate;
 pub mod config;
 pub mod curve;
 pub mod dialect;
+pub mod distinct_strings;
 pub mod error;
 pub mod field_metadata;
 pub mod flow;

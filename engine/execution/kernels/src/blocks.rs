@@ -26,6 +26,7 @@ use hashbrown::HashMap;
 use self::codes::{Codes, Whole};
 pub use self::marks::{Marks, Rows, WantedEntries};
 use self::marks::{WORD, bits};
+use crate::short_strings;
 use crate::simd::{bounds, vectorize};
 use crate::views::compact_column;
 
@@ -219,7 +220,7 @@ impl Block {
 fn look_up(words: &ArrayRef, codes: ScalarBuffer<u32>) -> Result<ArrayRef, ArrowError> {
     let last = u32::try_from(words.len().saturating_sub(1)).unwrap_or(0);
     if last == 0 || words.null_count() != 1 || words.is_valid(last as usize) {
-        return take(words.as_ref(), &UInt32Array::new(codes, None), None);
+        return take_words(words, codes, None);
     }
     let mut marks = vec![0; codes.len().next_multiple_of(WORD)];
     vectorize!(for (mark, code) in marks.iter_mut().zip(codes.iter()) {
@@ -227,7 +228,14 @@ fn look_up(words: &ArrayRef, codes: ScalarBuffer<u32>) -> Result<ArrayRef, Arrow
     });
     let valid: Vec<u64> = marks.as_chunks::<WORD>().0.iter().map(|marks| bits(marks).to_le()).collect();
     let nulls = NullBuffer::new(BooleanBuffer::new(valid.into(), 0, codes.len()));
-    take(words.slice(0, last as usize).as_ref(), &UInt32Array::new(codes, Some(nulls)), None)
+    take_words(&words.slice(0, last as usize), codes, Some(nulls))
+}
+
+fn take_words(words: &ArrayRef, codes: ScalarBuffer<u32>, nulls: Option<NullBuffer>) -> Result<ArrayRef, ArrowError> {
+    match words.as_string_opt::<i32>().and_then(|strings| short_strings::take(strings, &codes, nulls.clone())) {
+        Some(strings) => Ok(Arc::new(strings)),
+        None => take(words.as_ref(), &UInt32Array::new(codes, nulls), None),
+    }
 }
 
 /// `None` when the values lie further apart than 64 bits can say.

@@ -16,7 +16,7 @@ const NO_VIEW: u128 = u128::MAX - 1;
 
 /// The first row of each distinct string, and the position of every row's string among these. `None` when there are too many,
 /// and for other types than views.
-pub(crate) fn encode(column: &ArrayRef) -> Option<(UInt32Array, Vec<i16>)> {
+pub fn encode(column: &ArrayRef) -> Option<(UInt32Array, Vec<i16>)> {
     let strings: BinaryViewArray = match column.data_type() {
         _ if column.len() < ROWS_PER_ENTRY => return None,
         DataType::Utf8View => column.as_string_view().clone().to_binary_view(),

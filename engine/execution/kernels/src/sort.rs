@@ -7,6 +7,7 @@ mod encoded;
 mod ordinals;
 mod packed;
 mod positions;
+mod radix;
 #[cfg(test)]
 mod tests;
 

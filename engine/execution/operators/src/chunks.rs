@@ -11,12 +11,13 @@ use arrow::array::{
     Array, ArrayRef, AsArray, GenericByteViewArray, RecordBatch, RecordBatchOptions, UInt32Array, new_null_array,
 };
 use arrow::buffer::Buffer;
-use arrow::compute::{concat_batches, interleave, take};
+use arrow::compute::{concat_batches, take};
 use arrow::datatypes::{ByteViewType, DataType};
 use datafusion::common::utils::memory::{RecordBatchMemoryCounter, get_record_batch_memory_size};
 use datafusion::error::Result;
 use datafusion::execution::TaskContext;
 use datafusion::execution::memory_pool::MemoryLimit;
+use lake_kernels::gather::interleave;
 use lake_kernels::views::deduplicate;
 
 use crate::spill_files::value_bytes;

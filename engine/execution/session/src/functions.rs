@@ -5,7 +5,7 @@ use std::sync::{Arc, LazyLock};
 use ballista_core::registry::BallistaFunctionRegistry;
 use datafusion::functions_nested::all_default_nested_functions;
 use datafusion::logical_expr::ScalarUDF;
-use lake_engine_base::{curve, large_values};
+use lake_engine_base::{curve, distinct_strings, large_values};
 use lake_engine_kafka::spark::avro_functions;
 use lake_engine_models as models;
 use lake_engine_optimizer::clock_changes;
@@ -52,7 +52,7 @@ fn create_all() -> BallistaFunctionRegistry {
         functions.scalar_functions.entry(function.name().to_owned()).or_insert(function);
     }
     for function in functions.scalar_functions.values_mut() {
-        *function = large_values::reserving(function.clone());
+        *function = distinct_strings::per_distinct_string(large_values::reserving(function.clone()));
     }
     for function in spark.higher_order {
         functions.higher_order_functions.entry(function.name().to_owned()).or_insert(function);

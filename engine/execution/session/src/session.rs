@@ -17,6 +17,7 @@ use datafusion::optimizer::analyzer::function_rewrite::ApplyFunctionRewrites;
 use datafusion::prelude::{SessionConfig, SessionContext};
 pub use lake_engine_base::config::{cluster_config, for_cluster, is_for_cluster, local_config, runtime};
 use lake_engine_base::dialect::{EvalMode, ExpressionPlanner, SparkExpressionPlanner};
+use lake_engine_base::distinct_strings::per_distinct_string;
 use lake_engine_base::large_values;
 use lake_engine_base::moment::Moment;
 use lake_engine_delta::UsedFields;
@@ -215,7 +216,7 @@ pub fn builder(
         .with_physical_optimizer_rule(Arc::new(UsedFields))
         .with_physical_optimizer_rule(Arc::new(WholeBatches));
     let functions = builder.scalar_functions().get_or_insert_default();
-    *functions = std::mem::take(functions).into_iter().map(large_values::reserving).collect();
+    *functions = std::mem::take(functions).into_iter().map(large_values::reserving).map(per_distinct_string).collect();
     functions.extend(zoned_times::functions().into_iter().chain([models::unanswered()]));
     functions.extend(models::mllib::scalar_functions());
     let aggregates = builder.aggregate_functions().get_or_insert_default();

@@ -13,6 +13,7 @@ use datafusion::functions_nested::array_any_match::array_any_match_higher_order_
 use datafusion::functions_nested::array_filter::array_filter_higher_order_function;
 use datafusion::functions_nested::array_transform::array_transform_higher_order_function;
 use datafusion::logical_expr::{AggregateUDF, HigherOrderUDF, ScalarUDF, WindowUDF};
+use lake_engine_base::distinct_strings::per_distinct_string;
 use lake_engine_base::large_values;
 
 mod aggregates;
@@ -191,7 +192,7 @@ pub fn all() -> Functions {
         vectors::all(),
     ];
     Functions {
-        scalar: scalar.into_iter().flatten().map(large_values::reserving).collect(),
+        scalar: scalar.into_iter().flatten().map(large_values::reserving).map(per_distinct_string).collect(),
         higher_order: higher_order(),
         aggregate: aggregates::all(),
         window: windows::all().into_iter().chain(seeded::windows()).collect(),

@@ -111,14 +111,17 @@ impl Groups {
 
     /// The lanes of the column at `index`.
     fn split(&mut self, index: usize, column: &dyn Array) -> Option<[Lane; LANES]> {
+        if self.texts[index].is_none()
+            && let Some(found) = lanes::split(column)
+        {
+            return Some(found);
+        }
         if let Some(strings) = column.as_string_opt::<i32>() {
             return self.split(index, &StringViewArray::from(strings));
         }
+        column.as_string_view_opt()?;
         if self.texts[index].is_none() {
-            match lanes::split(column) {
-                None if *column.data_type() == DataType::Utf8View => self.list_texts(index)?,
-                found => return found,
-            }
+            self.list_texts(index)?;
         }
         let found = self.texts[index].as_mut()?.split(column)?;
         let counts = self.texts.iter().flatten().map(Texts::count);

@@ -5,13 +5,13 @@
 
 #![expect(clippy::cast_possible_truncation, reason = "values are cut into parts, and put together again")]
 
-use arrow::array::{Array, ArrayData, ArrayRef, make_array};
-use arrow::buffer::{BooleanBuffer, Buffer, NullBuffer};
+use arrow::array::{Array, ArrayData, ArrayRef, AsArray, Decimal128Array, make_array};
+use arrow::buffer::{BooleanBuffer, Buffer, NullBuffer, ScalarBuffer};
 use arrow::datatypes::{ArrowNativeType, DataType};
 use arrow::error::ArrowError;
 
-use crate::INLINE_BYTES;
 use crate::simd::vectorize;
+use crate::{INLINE_BYTES, short_strings};
 
 /// A number for each row. An empty lane stands for zeros.
 pub(super) type Lane = Vec<i64>;
@@ -26,10 +26,17 @@ pub fn is_key_type(kind: &DataType) -> bool {
         || matches!(kind, DataType::Utf8 | DataType::Utf8View)
 }
 
-/// `None` for a long text, and for a type that is no key. Strings must be views.
+/// `None` for a long text, and for a type that is no key.
 pub(super) fn split(column: &dyn Array) -> Option<[Lane; LANES]> {
-    let data = column.to_data();
-    let is_text = *data.data_type() == DataType::Utf8View;
+    let data = match column.as_string_opt::<i32>() {
+        // Views of strings would be checked for UTF-8 again, and numbers of the same width are not.
+        Some(strings) => {
+            let views = ScalarBuffer::from(Buffer::from_vec(short_strings::views(strings)?));
+            Decimal128Array::new(views, strings.nulls().cloned()).into_data()
+        }
+        None => column.to_data(),
+    };
+    let is_text = matches!(column.data_type(), DataType::Utf8 | DataType::Utf8View);
     let (mut low, mut high) = match data.data_type().primitive_width() {
         _ if !is_key_type(data.data_type()) => return None,
         // The low lane has the length in four bits, and seven bytes above it.

@@ -11,6 +11,7 @@ use arrow::error::ArrowError;
 
 use super::ordinals::{KeyColumn, Lane, bits_for};
 use super::positions::{SortedRows, locate};
+use super::radix;
 use crate::simd::vectorize;
 
 /// While it sorts: an entry, the next bits of the key, and whether the row ties with the one before.
@@ -41,6 +42,7 @@ impl PackedKeys {
     }
 
     pub(super) fn sort(self) -> Result<SortedRows, ArrowError> {
+        let rows = self.rows();
         let Self { columns, offsets } = self;
         let mut lanes = Vec::new();
         for column in columns {
@@ -49,7 +51,7 @@ impl PackedKeys {
         let row_bits = bits_for(offsets.windows(2).map(|batch| batch[1] - batch[0]).max().unwrap_or(0));
         // At least one, so that no shift is by 64.
         let position_bits = (row_bits + bits_for(offsets.len() - 1)).max(1);
-        let sort = Sort { lanes, offsets, row_bits, position_bits };
+        let sort = Sort { lanes, offsets, rows, row_bits, position_bits };
         let mut entries = sort.sorted_entries();
         entries.iter_mut().for_each(|entry| *entry &= sort.position_mask());
         Ok(SortedRows::new(entries, row_bits))
@@ -63,15 +65,19 @@ impl PackedKeys {
 struct Sort {
     lanes: Vec<Lane>,
     offsets: Vec<usize>,
+    rows: usize,
     row_bits: u32,
     position_bits: u32,
 }
 
 impl Sort {
     fn sorted_entries(&self) -> Vec<u64> {
+        let key_bits: u32 = self.lanes.iter().map(|lane| lane.bits).sum();
+        if key_bits <= radix::MAX_KEY_BITS.min(self.chunk_bits()) && self.rows >= radix::MIN_ENTRIES {
+            return radix::sort(self.rows, key_bits, self.batches(0));
+        }
         let mut entries = self.entries(0);
         entries.sort_unstable();
-        let key_bits: u32 = self.lanes.iter().map(|lane| lane.bits).sum();
         let mut ties = Vec::new();
         for start in (self.chunk_bits()..key_bits).step_by(self.chunk_bits() as usize) {
             ties.resize(entries.len().saturating_sub(1), true);
@@ -106,13 +112,19 @@ impl Sort {
 
     /// For each row, the bits of its key from `start` on, above its position.
     fn entries(&self, start: u32) -> Vec<u64> {
-        let mut entries = Vec::with_capacity(self.offsets.last().copied().unwrap_or(0));
-        for (batch, rows) in self.offsets.windows(2).enumerate() {
-            let first = (batch as u64) << self.row_bits;
-            entries.extend(first..first + (rows[1] - rows[0]) as u64);
-            self.add_bits(&mut entries[rows[0]..], batch, start..start + self.chunk_bits());
-        }
+        let mut entries = Vec::with_capacity(self.rows);
+        self.batches(start).for_each(|batch| entries.extend_from_slice(&batch));
         entries
+    }
+
+    /// The same, batch by batch.
+    fn batches(&self, start: u32) -> impl Iterator<Item = Vec<u64>> + Clone {
+        self.offsets.windows(2).enumerate().map(move |(batch, rows)| {
+            let first = (batch as u64) << self.row_bits;
+            let mut entries = Vec::from_iter(first..first + (rows[1] - rows[0]) as u64);
+            self.add_bits(&mut entries, batch, start..start + self.chunk_bits());
+            entries
+        })
     }
 
     /// Bits are counted from the most significant one of the key.

@@ -81,6 +81,15 @@ fn strings_are_sorted_when_they_become_too_many_to_rank() {
 }
 
 #[test]
+fn many_rows_with_a_short_key_are_in_the_order_of_a_stable_sort() {
+    let rows = radix::MIN_ENTRIES + 5;
+    let numbers: Int64Array =
+        (0_i64..).take(rows).map(|row| (row % 13 > 0).then_some(row * 7919 % 50_021 - 9)).collect();
+    let keys = [(Arc::new(numbers) as ArrayRef, SortOptions { descending: true, nulls_first: false })];
+    assert!(sorted(&keys, rows, 8192) == sorted_by_arrow(&keys, rows));
+}
+
+#[test]
 fn numbers_are_packed_and_only_computed_ones_are_counted() {
     let rows = 50_000;
     let columns: [ArrayRef; 2] =

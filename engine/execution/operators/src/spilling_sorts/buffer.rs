@@ -4,7 +4,6 @@ use std::iter;
 use std::sync::Arc;
 
 use arrow::array::{Array, ArrayRef, AsArray, RecordBatch, RecordBatchOptions};
-use arrow::compute::interleave;
 use arrow::datatypes::{DataType, FieldRef, SchemaRef};
 use arrow::error::ArrowError;
 use datafusion::common::utils::memory::get_record_batch_memory_size;
@@ -14,6 +13,7 @@ use datafusion::physical_expr::{LexOrdering, PhysicalExprRef};
 use datafusion::physical_plan::metrics::Time;
 use futures::{StreamExt, stream};
 use lake_kernels::first_rows::run_starts;
+use lake_kernels::gather::interleave;
 use lake_kernels::sort::{MAX_BATCH_ROWS, SortKeys};
 use lake_kernels::views::{with_views, without_views};
 
