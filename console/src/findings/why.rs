@@ -199,7 +199,7 @@ pub(crate) fn work(operator: &str) -> String {
         "CoalescePartitionsExec" | "CoalesceBatchesExec" => "gathering rows",
         "GlobalLimitExec" | "LocalLimitExec" => "taking the first rows",
         "UnionExec" | "InterleaveExec" => "combining inputs",
-        "LatestRowsExec" => "keeping the first rows of each key",
+        "LatestRowsExec" | "WindowGroupLimitExec" => "keeping the first rows of each key",
         "PythonMapExec" => "running Python",
         "RangeBoundsExec" | "RangeRouteExec" | "RangeSampleExec" => "dividing rows for a sort",
         "SubplanExec" => "sharing rows",

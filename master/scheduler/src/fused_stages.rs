@@ -180,8 +180,12 @@ pub(crate) fn reads(node: &Plan) -> Vec<UnresolvedShuffleExec> {
     }
 }
 
+pub(crate) fn has_one_reader(stages: &Stages, stage: usize) -> bool {
+    stages.values().flat_map(reads).filter(|read| read.stage_id == stage).count() == 1
+}
+
 /// The plan of a stage without its writer.
-fn body(writer: &Plan) -> Result<Plan> {
+pub(crate) fn body(writer: &Plan) -> Result<Plan> {
     match writer.children().as_slice() {
         [body] => Ok(Arc::clone(body)),
         _ => internal_err!("a stage has no shuffle writer with one input at its root"),

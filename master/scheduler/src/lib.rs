@@ -32,6 +32,7 @@ mod compute;
 mod cut;
 mod entry;
 mod fused_stages;
+mod group_limits;
 mod handle;
 mod join_filters;
 mod kept_joins;

@@ -32,7 +32,7 @@ use crate::settings::SchedulerSettings;
 use crate::single_values::{cut_subplans, exchange_join_sides, has_shared_subplan};
 use crate::stage_plan::{Read, Shape, StagePlan};
 use crate::uncuttable::{divided, gathered, is_uncuttable};
-use crate::{fused_stages, kept_joins, kept_stages, range_sorts, sealed, shared_stages, stated_orders};
+use crate::{fused_stages, group_limits, kept_joins, kept_stages, range_sorts, sealed, shared_stages, stated_orders};
 
 /// What planning needs and can be shared by all queries.
 pub(crate) struct Planner {
@@ -171,6 +171,7 @@ fn cut(
     if has_large_sort {
         range_sorts::put(&mut plans, &job, config, request.estimated_sort_bytes, settings.bytes_per_core)?;
     }
+    group_limits::put(&mut plans)?;
     let last = plans.len().saturating_sub(1);
     let mut tasks: BTreeMap<StageId, u32> = BTreeMap::new();
     let mut stages = Vec::with_capacity(writers.len());

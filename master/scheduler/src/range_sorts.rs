@@ -32,7 +32,7 @@ use lake_engine_delta::{DeltaFilesScanExec, DeltaWriteExec};
 use lake_engine_session::operators::{ROUTE_COLUMN, RangeExec, RangeStep};
 use lake_engine_session::planning::row_bytes;
 
-use crate::fused_stages::reads;
+use crate::fused_stages::has_one_reader;
 use crate::join_filters::Stages;
 
 /// A sort gets a task for each so many bytes, if these are more tasks than were planned.
@@ -136,8 +136,8 @@ impl FinalSort {
         }
         let merge = node.downcast_ref::<SortPreservingMergeExec>().filter(|merge| merge.fetch().is_none())?;
         let input = merge.input().downcast_ref::<UnresolvedShuffleExec>()?.stage_id;
-        let readers = stages.values().flat_map(reads).filter(|read| read.stage_id == input).count();
-        let input_writer = stages.get(&input).filter(|writer| readers == 1 && writer.is::<ShuffleWriterExec>())?;
+        let input_writer =
+            stages.get(&input).filter(|writer| has_one_reader(stages, input) && writer.is::<ShuffleWriterExec>())?;
         let (keys, input_writer) = (merge.expr().clone(), Arc::clone(input_writer));
         (!calls_volatile(&node)).then_some(Self { last: *last, answer, keys, input, input_writer })
     }

@@ -8,7 +8,7 @@ import pyarrow
 OPERATORS = """AggregateExec BoundedWindowAggExec CoalescePartitionsExec CrossJoinExec DeltaFilesScanExec DeltaWriteExec EmptyExec
     FilterExec GlobalLimitExec HashJoinExec InterleaveExec LazyMemoryExec LocalLimitExec NestedLoopJoinExec PlaceholderRowExec
     ProjectionExec RangeBoundsExec RangeRouteExec RangeSampleExec RepartitionExec ScalarSubqueryExec SortExec SortMergeJoinExec
-    SortPreservingMergeExec StreamingTableExec SubplanExec UnionExec UnnestExec WindowAggExec""".split()
+    SortPreservingMergeExec StreamingTableExec SubplanExec UnionExec UnnestExec WindowAggExec WindowGroupLimitExec""".split()
 SPILLING = ["AggregateExec", "HashJoinExec", "SortExec"]
 # Rules that EXPLAIN cannot show at work, by the reason.
 EXEMPT = {

@@ -4,9 +4,10 @@
 //! row of each key. It takes them from the sorted rows, or from a hash table where nothing above can rely on their order.
 //! For a higher limit, and for `rank()`, the window stays and its sort drops the rows beyond the limit early.
 //!
-//! The node is put in where a plan runs. It never travels, so masters and the codec do not know it.
+//! The node is put in where a plan runs, and never travels. Masters put a [`WindowGroupLimitExec`] before the shuffle below it.
 
 mod choosing;
+mod group_limit;
 #[cfg(test)]
 mod tests;
 
@@ -33,6 +34,7 @@ use lake_engine_base::switches::Switches;
 use lake_engine_base::volatile::{calls_volatile, window_function};
 
 use self::choosing::Choosing;
+pub use self::group_limit::{GroupLimit, WindowGroupLimitExec, group_limits};
 use crate::spilling_sorts::{RankLimit, RowDemand, giving_only};
 
 /// Whether a node writes its rows into a table, which takes them in any order.
@@ -44,6 +46,13 @@ struct Above {
     takes_any_order: bool,
     /// Columns of integers, each with the value above which rows are dropped.
     limited: Vec<(usize, usize)>,
+}
+
+impl Above {
+    fn limit_of_last_column(&self, node: &Arc<dyn ExecutionPlan>) -> Option<usize> {
+        let last = node.schema().fields().len().checked_sub(1)?;
+        self.limited.iter().filter(|(column, _)| *column == last).map(|(_, limit)| *limit).min()
+    }
 }
 
 /// The plan, with our node in the place of each window of which only the first rows are kept.
@@ -61,9 +70,7 @@ fn put_below(
 ) -> Result<Transformed<Arc<dyn ExecutionPlan>>> {
     let for_inputs = for_inputs(&node, above, is_writer);
     let changed = node.map_children(|input| put_below(input, &for_inputs, is_writer))?;
-    let last = changed.data.schema().fields().len().checked_sub(1);
-    let limits = above.limited.iter().filter(|(column, _)| Some(*column) == last);
-    let Some(limit) = limits.map(|(_, limit)| *limit).min() else { return Ok(changed) };
+    let Some(limit) = above.limit_of_last_column(&changed.data) else { return Ok(changed) };
     if let Some(ours) = LatestRowsExec::of(&changed.data, above.takes_any_order).filter(|_| limit == 1) {
         let sort = thinned_sort(&changed.data).filter(|_| !above.takes_any_order);
         return Ok(Transformed::yes(match sort {

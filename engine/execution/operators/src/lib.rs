@@ -1,4 +1,5 @@
-//! Our physical operators. Those of [`python`] and [`ranges`] travel in plans. The others replace DataFusion's where a plan runs:
+//! Our physical operators. Those of [`python`] and [`ranges`], and `WindowGroupLimitExec`, travel in plans. The others replace
+//! DataFusion's where a plan runs:
 //!
 //! ```text
 //! physical plan ─► latest_rows ─► quick_aggregates ─► spilling_aggregates ─► spilling_windows ─► spilling_sorts
@@ -26,4 +27,5 @@ pub mod spilling_sorts;
 pub mod spilling_windows;
 #[cfg(test)]
 mod testing;
+mod wire_keys;
 pub mod yielding;

@@ -11,7 +11,6 @@ use std::fmt;
 use std::sync::Arc;
 
 use arrow::array::{ArrayRef, AsArray, BinaryArray, RecordBatch, UInt64Array};
-use arrow::compute::SortOptions;
 use arrow::datatypes::{DataType, Field, Schema, SchemaRef};
 use datafusion::common::internal_err;
 use datafusion::common::tree_node::TreeNodeRecursion;
@@ -28,6 +27,7 @@ use prost::Message;
 
 use self::sample::{Sample, comparable, key_columns, prefix};
 use crate::partitioner::routes;
+use crate::wire_keys::{self, WireKey};
 
 /// The last column of routed rows.
 pub const ROUTE_COLUMN: &str = "__lake_range";
@@ -189,16 +189,6 @@ struct WireRange {
     keys: Vec<WireKey>,
 }
 
-#[derive(Clone, PartialEq, Message)]
-struct WireKey {
-    #[prost(bytes = "vec", tag = "1")]
-    expression: Vec<u8>,
-    #[prost(bool, tag = "2")]
-    descending: bool,
-    #[prost(bool, tag = "3")]
-    nulls_first: bool,
-}
-
 impl WireNode for RangeExec {
     const KIND: u8 = 20;
 
@@ -208,11 +198,7 @@ impl WireNode for RangeExec {
             RangeStep::Bounds { ranges, min_rows } => (Some(ranges), Some(min_rows)),
             RangeStep::Route { ranges } => (Some(ranges), None),
         };
-        let mut keys = Vec::new();
-        for key in &self.keys {
-            let SortOptions { descending, nulls_first } = key.options;
-            keys.push(WireKey { expression: expressions.encode(&key.expr)?, descending, nulls_first });
-        }
+        let keys = wire_keys::encode(&self.keys, expressions)?;
         Ok(WireRange { ranges, min_rows, keys }.encode_to_vec())
     }
 
@@ -225,11 +211,6 @@ impl WireNode for RangeExec {
             (Some(ranges), Some(min_rows)) => RangeStep::Bounds { ranges, min_rows },
             (Some(ranges), None) => RangeStep::Route { ranges },
         };
-        let mut keys = Vec::new();
-        for WireKey { expression, descending, nulls_first } in wire.keys {
-            let expression = expressions.decode(&expression, &rows.schema())?;
-            keys.push(PhysicalSortExpr::new(expression, SortOptions { descending, nulls_first }));
-        }
-        Self::try_new(step, keys, inputs.to_vec())
+        Self::try_new(step, wire_keys::decode(&wire.keys, &rows.schema(), expressions)?, inputs.to_vec())
     }
 }

@@ -99,7 +99,8 @@ impl SpillingSortExec {
         if !sort.input().equivalence_properties().ordering_satisfy(sort.expr().clone())? {
             let needed = if is_plain(&context) { &RowDemand::default() } else { &self.needed };
             if let Some(limit) = &needed.rank_limit {
-                rows = limit.filter(rows, &context, MetricBuilder::new(&self.metrics).elapsed_compute(partition))?;
+                let time = MetricBuilder::new(&self.metrics).elapsed_compute(partition);
+                rows = limit.filter(rows, &context, time, None)?;
             }
             let (order, spilled) = (sort.expr().clone(), SpillMetrics::new(&self.metrics, partition));
             let mut sorter = Sorter::new(rows.schema(), order, sort.fetch(), context, &spilled, self.metrics.clone());

@@ -28,6 +28,7 @@ use lake_engine_files::spark::SchemaInference;
 use lake_engine_kafka::KafkaScanExec;
 use lake_engine_keyed::{HistoryExec, MergeExec};
 use lake_engine_mysql::MysqlScanExec;
+use lake_engine_operators::latest_rows::WindowGroupLimitExec;
 use lake_engine_operators::python::{Called, PythonMapExec, Task};
 use lake_engine_operators::ranges::RangeExec;
 use lake_engine_postgres::PostgresScanExec;
@@ -39,7 +40,7 @@ use crate::security_barrier::SecurityBarrierExec;
 use crate::subplan_exec::SubplanExec;
 
 /// Version of the bytes; checked when a worker registers and when a driver submits a query.
-pub const VERSION: u32 = 28;
+pub const VERSION: u32 = 29;
 
 const MAGIC: &[u8; 4] = b"LAKE";
 /// Stands before the time zone of a function. Those in Python do not begin like this: protobuf has no field 0.
@@ -83,7 +84,8 @@ wire_nodes!(
     SinkExec<FolderWrite>,
     SinkExec<RowFilesWrite>,
     SinkExec<SchemaInference>,
-    SubplanExec
+    SubplanExec,
+    WindowGroupLimitExec
 );
 
 /// The codec that drivers, masters and workers share.

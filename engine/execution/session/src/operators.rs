@@ -1,4 +1,4 @@
-//! Puts our physical operators into a plan, in the process that runs it. Only those of ranges travel. Pure.
+//! Puts our physical operators into a plan, in the process that runs it. Masters add the exported ones to stages. Pure.
 
 use std::sync::Arc;
 
@@ -6,6 +6,7 @@ use datafusion::error::Result;
 use datafusion::physical_plan::ExecutionPlan;
 use lake_engine_delta::DeltaWriteExec;
 use lake_engine_delta::scan::{exact_filter, top_rows};
+pub use lake_engine_operators::latest_rows::{WindowGroupLimitExec, group_limits};
 pub use lake_engine_operators::ranges::{ROUTE_COLUMN, RangeExec, RangeStep};
 use lake_engine_operators::{
     bounded_batches, quick_aggregates, spilling_aggregates, spilling_joins, spilling_sorts, spilling_windows, yielding,

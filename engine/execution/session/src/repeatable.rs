@@ -44,6 +44,7 @@ use lake_engine_base::volatile::{calls_volatile, window_aggregate, window_functi
 use lake_engine_delta::DeltaFilesScanExec;
 use lake_engine_files::FilesScanExec;
 use lake_engine_mysql::MysqlScanExec;
+use lake_engine_operators::latest_rows::WindowGroupLimitExec;
 use lake_engine_operators::ranges::RangeExec;
 use lake_engine_operators::spilling_joins;
 use lake_engine_operators::spilling_sorts::MAX_TOP_K_ROWS;
@@ -129,6 +130,9 @@ fn order(node: &Arc<dyn ExecutionPlan>) -> Option<Order> {
     } else if node.is::<CoalescePartitionsExec>() {
         merged(node, input)
     } else if is_join(node) || node.is::<InterleaveExec>() || node.is::<RangeExec>() {
+        Order::Any
+    } else if node.is::<WindowGroupLimitExec>() {
+        // Its attempts differ only in rows that the reader of its stage drops.
         Order::Any
     } else {
         return None;

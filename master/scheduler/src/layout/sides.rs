@@ -20,6 +20,7 @@ use datafusion::physical_plan::unnest::UnnestExec;
 use datafusion::physical_plan::windows::{BoundedWindowAggExec, WindowAggExec};
 use datafusion::physical_plan::{ExecutionPlan, Partitioning};
 use lake_engine_delta::DeltaWriteExec;
+use lake_engine_session::operators::WindowGroupLimitExec;
 use lake_scheduler_core::StageId;
 
 use crate::fused_stages::reads;
@@ -134,6 +135,7 @@ pub(super) fn is_row_by_row(node: &Arc<dyn ExecutionPlan>) -> Option<bool> {
         return Some(false);
     }
     let is_plain = node.is::<FilterExec>() || node.is::<ProjectionExec>() || node.is::<UnnestExec>();
+    let is_plain = is_plain || node.is::<WindowGroupLimitExec>();
     (is_plain || node.is::<CooperativeExec>() || node.is::<BufferExec>() || node.is::<DeltaWriteExec>()).then_some(true)
 }
 

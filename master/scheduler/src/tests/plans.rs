@@ -166,6 +166,43 @@ async fn a_join_with_a_small_left_side_is_cut_when_both_sides_are_divided() {
 }
 
 #[tokio::test]
+async fn rows_beyond_the_first_of_their_key_are_dropped_before_a_shuffle_that_nothing_else_reads() {
+    let ranked = |call: &str| format!("(SELECT id, item, amount, {call} AS n FROM orders)");
+    let numbered = ranked("row_number() OVER (PARTITION BY item ORDER BY amount + 1 DESC, id)");
+    let with_ties = ranked("rank() OVER (PARTITION BY item ORDER BY CAST(amount AS INT))");
+    let with_nulls = ranked("rank() OVER (PARTITION BY customer_id ORDER BY item DESC NULLS LAST)");
+    let with_call = ranked("rank() OVER (PARTITION BY item ORDER BY abs(amount))");
+    let dense = ranked("dense_rank() OVER (PARTITION BY item ORDER BY amount)");
+    let mut cluster = Cluster::start(&[1, 1]).await;
+    cluster.fuse_stages(false);
+    for (sql, is_limited) in [
+        (format!("SELECT * FROM {numbered} WHERE n = 1"), true),
+        (format!("SELECT * FROM {numbered} WHERE n = 3"), true),
+        (format!("SELECT * FROM {with_ties} WHERE n <= 20"), true),
+        (format!("SELECT * FROM {with_nulls} WHERE n <= 2"), true),
+        (format!("SELECT * FROM {with_call} WHERE n <= 2"), false),
+        (format!("SELECT * FROM {dense} WHERE n <= 2"), false),
+        (format!("SELECT * FROM {numbered} WHERE n > 100"), false),
+        (format!("SELECT * FROM {numbered} WHERE n = 1 UNION ALL SELECT * FROM {numbered} WHERE n > 100"), false),
+    ] {
+        let (request, cores) = (cluster.request(&sql, HUGE).await, Cores { total: 2, largest: 1 });
+        let plan = Planner::new().plan(
+            &check(&request).unwrap(),
+            &app(),
+            None,
+            &request,
+            cores,
+            &SchedulerSettings::default(),
+        );
+        let stages = plan.unwrap().definition.stages;
+        assert_eq!(stages[0].operators.contains("WindowGroupLimitExec"), is_limited, "{sql}");
+        assert!(stages[0].is_repeatable, "{sql}");
+        assert_eq!(cluster.answer(&sql, HUGE).await.unwrap(), cluster.expected(&sql).await, "{sql}");
+    }
+    cluster.stop().await;
+}
+
+#[tokio::test]
 async fn a_stage_is_described_by_its_operators_and_nothing_of_the_users() {
     let sql = "SELECT item, count(*) FROM orders WHERE item <> 'secret' GROUP BY item ORDER BY item";
     let stages = plan(sql, HUGE).await.definition.stages;

@@ -129,6 +129,25 @@ async fn the_top_rows_of_each_key_are_those_of_the_window_and_few_others_are_sor
 }
 
 #[tokio::test]
+async fn a_group_limit_drops_beaten_rows_unless_its_first_rows_had_none() {
+    let folder = tempfile::tempdir().unwrap();
+    let session = session_of(session::local_config(1), MUCH, folder.path());
+    // The later half of the rows repeats ten keys of the first.
+    for (first_keys, expected) in [(10, 30), (200_000, 400_000)] {
+        let rows = format!(
+            "SELECT value % CASE WHEN value < 200000 THEN {first_keys} ELSE 10 END AS k, value AS o FROM range(400000)"
+        );
+        let batches = session.sql(&rows).await.unwrap().collect().await.unwrap();
+        session.deregister_table("t").unwrap();
+        register(&session, "t", vec![batches]);
+        let sql = "SELECT * FROM (SELECT *, row_number() OVER (PARTITION BY k ORDER BY o) AS rn FROM t) WHERE rn <= 3";
+        let (input, limit) = group_limits(&planned(&session, sql).await).pop().unwrap();
+        let kept = collect(Arc::new(WindowGroupLimitExec::new(input, limit)), session.task_ctx()).await.unwrap();
+        assert_eq!(kept.iter().map(RecordBatch::num_rows).sum::<usize>(), expected);
+    }
+}
+
+#[tokio::test]
 async fn an_order_that_comes_from_the_sort_of_the_window_stays() {
     let folder = tempfile::tempdir().unwrap();
     let session = session_of(session::local_config(1), MUCH, folder.path());

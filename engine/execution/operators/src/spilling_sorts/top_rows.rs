@@ -23,6 +23,8 @@ use crate::yielding::time_sliced;
 
 /// With more keys than fit, few rows would be dropped.
 const MAX_BYTES: usize = 64 << 20;
+/// A trial is passed when at least one of so many rows is dropped.
+const MAX_ROWS_PER_DROPPED: usize = 16;
 
 /// Only the rows are needed that have at most the rank `rows` among those with the same keys.
 #[derive(Debug, Clone)]
@@ -34,12 +36,14 @@ pub(crate) struct RankLimit {
 }
 
 impl RankLimit {
-    /// The needed rows and some others, in their order. Once memory is refused, all rows pass.
-    pub(super) fn filter(
+    /// The needed rows and some others, in their order. All rows pass once memory is refused, or once it has seen
+    /// `trial_rows` and has dropped hardly any.
+    pub(crate) fn filter(
         &self,
         input: SendableRecordBatchStream,
         context: &TaskContext,
         time: Time,
+        trial_rows: Option<usize>,
     ) -> Result<SendableRecordBatchStream> {
         let (schema, mut keys, mut order) = (input.schema(), Vec::new(), Vec::new());
         for key in &self.keys {
@@ -55,6 +59,9 @@ impl RankLimit {
             groups: Keys::packed(Arc::clone(&keys)).map_or_else(|| Keys::general(keys, &InputOrderMode::Linear), Ok)?,
             top: TopRows::new(order, self.rows)?,
             memory: MemoryConsumer::new("TopRows").register(context.memory_pool()),
+            trial_rows,
+            rows: 0,
+            dropped: 0,
         });
         let rows = input.map(move |batch| -> Result<RecordBatch> {
             let (batch, _timer) = (batch?, time.timer());
@@ -78,17 +85,25 @@ struct Filter {
     groups: Keys,
     top: TopRows,
     memory: MemoryReservation,
+    trial_rows: Option<usize>,
+    rows: usize,
+    dropped: usize,
 }
 
 impl Filter {
-    /// `None` when there is no memory for the keys.
+    /// `None` when there is no memory for the keys, or the trial has failed.
     fn select(&mut self, batch: &RecordBatch) -> Result<Option<BooleanArray>> {
+        if self.trial_rows.is_some_and(|rows| self.rows >= rows) && self.dropped * MAX_ROWS_PER_DROPPED < self.rows {
+            return Ok(None);
+        }
         let groups = self.groups.intern(&evaluate(&self.keys, batch)?)?;
         let bytes = self.groups.bytes().saturating_add(self.top.bytes(self.groups.count()));
         if bytes > MAX_BYTES || self.memory.try_resize(bytes).is_err() {
             return Ok(None);
         }
         let stays = self.top.select(&evaluate(&self.order, batch)?, &groups, self.groups.count())?;
+        self.rows += stays.len();
+        self.dropped += stays.len() - stays.count_set_bits();
         Ok(Some(BooleanArray::new(stays, None)))
     }
 }
