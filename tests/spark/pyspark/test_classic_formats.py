@@ -189,8 +189,10 @@ def test_types_are_inferred_from_the_sample_that_spark_draws(spark, tmp_path):
 def test_a_sample_that_is_not_drawn_gives_a_warning(spark, tmp_path):
     """Only on Lake."""
     (tmp_path / "stock.xml").write_text(STOCK)
+    spark.read.load(str(tmp_path / "stock.xml"), format="xml", rowTag="item", samplingRatio=0.5)
+    # The gateway's warnings come with its next answer about settings.
     with pytest.warns(UserWarning, match="samplingRatio=0.5"):
-        spark.read.load(str(tmp_path / "stock.xml"), format="xml", rowTag="item", samplingRatio=0.5)
+        spark.conf.set("my.key", "1")
     with pytest.warns(UserWarning, match="samplingRatio=0.25"):
         assert spark.read.json(spark.sparkContext.parallelize(['{"a": 1}', '{"b": 1}'], 2), samplingRatio=0.25).columns == ["a", "b"]
 
